@@ -1,8 +1,8 @@
 // The allowed imports. The manifests say it per package; these rules say it per folder. Biome rejects all cycles of
-// imports that load a file (noImportCycles). In the client and the benchmarks, imports of types must not form cycles either.
+// imports that load a file (noImportCycles). In the packages of ACYCLIC, imports of types must not form cycles either.
 const inside = (path) => `^packages/${path}`;
 const API_TYPES = inside("client/src/base/api\\.ts");
-const ACYCLIC = "^(packages/(client|replica|node)/src|bench)/";
+const ACYCLIC = "^(packages/(client|machine|replica|node)/src|bench)/";
 
 /** Of the workspace, the source files at `path` may import only the files at `allowed`. */
 const only = (name, path, allowed) => ({

@@ -8,6 +8,7 @@ import {
   integer,
   type Module,
   NO_KEYS,
+  type RecordKind,
   type Reply,
   rangedInteger,
 } from "@quorate/machine";
@@ -23,6 +24,9 @@ import {
 
 const DAY_MS = 86_400_000;
 
+/** By device: the end of its presence. The user of the last heartbeat owns the record, and each tenant has its own devices. */
+const DEVICES: RecordKind = { name: "presence.device", hasOwners: true, isForTenants: true };
+
 const beat: CommandDefinition = {
   name: "PRESENCE.BEAT",
   arity: 3,
@@ -33,11 +37,11 @@ const beat: CommandDefinition = {
   examples: [{ run: "PRESENCE.BEAT pump 5000", reply: "(integer) 1" }],
   run(context, [device = "", ms = ""]) {
     const until = context.start + rangedInteger(ms, 1, DAY_MS);
-    const records = context.records(presenceModule);
-    const before = records.get(device);
-    if (before !== undefined) records.clearDeadline(loss.name, device, Number(before));
-    records.put(device, String(until));
-    records.setDeadline(loss.name, device, until);
+    const records = context.records(DEVICES);
+    const [before, owner] = [records.get(device), context.owners.idOf(context.user)];
+    if (before !== undefined) records.clearDeadline(loss.name, device, Number(before), records.ownerOf(device));
+    records.put(device, String(until), owner);
+    records.setDeadline(loss.name, device, until, owner);
     return integer(before === undefined ? 1 : 0);
   },
 };
@@ -50,7 +54,7 @@ const has: CommandDefinition = {
   summary: "Returns 1 if a device is present.",
   syntax: "PRESENCE.HAS device",
   examples: [{ run: "PRESENCE.HAS pump", reply: "(integer) 0" }],
-  run: (context, [device = ""]) => integer(context.records(presenceModule).get(device) === undefined ? 0 : 1),
+  run: (context, [device = ""]) => integer(context.records(DEVICES).get(device) === undefined ? 0 : 1),
 };
 
 const loss: DeadlineKind = {
@@ -58,15 +62,16 @@ const loss: DeadlineKind = {
   runsCommands: true,
   // Redis clients can read the losses of each device from a hash. If the command fails, for example at `maxmemory`, the loss is not counted.
   run(context, { id: device }) {
-    context.records(presenceModule).delete(device);
+    context.records(DEVICES).delete(device);
     context.call(["HINCRBY", "presence:losses", device, "1"]);
   },
-  discard: (context, { id: device }) => context.records(presenceModule).delete(device),
+  discard: (context, { id: device }) => context.records(DEVICES).delete(device),
 };
 
 export const presenceModule: Module = {
   name: "presence",
-  families: [{ name: "presence", title: "Presence of devices", commands: [beat, has] }],
+  families: [{ name: "presence", title: "Presence of devices", isForTenants: true, commands: [beat, has] }],
+  records: [DEVICES],
   deadlines: [loss],
 };
 

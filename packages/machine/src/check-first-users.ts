@@ -1,16 +1,17 @@
 // Checks the users of a genesis. The first commit cannot report an error, and a cluster without users would be open.
+
 import { ConfigurationError } from "@quorate/core";
-import { createFirstUsers } from "./commands/first-users.ts";
-import { commandTable } from "./commands/table.ts";
-import { fastDigester } from "./digest/digester.ts";
-import { Digests } from "./digest/digests.ts";
-import type { Module } from "./modules/module.ts";
+import { USER_NAME } from "./access/users.ts";
+import { DEFAULT_CONFIG } from "./base/config.ts";
+import { commandTable } from "./built-in.ts";
+import type { Cluster } from "./cluster/members.ts";
+import { createFirstUsers } from "./features/users/first-users.ts";
+import type { Module } from "./run/module.ts";
+import { openParts } from "./run/parts.ts";
 import { Runner } from "./run/runner.ts";
-import { STAGES } from "./run/stages.ts";
-import { DEFAULT_CONFIG } from "./state/config.ts";
-import type { Cluster } from "./state/members.ts";
-import { State } from "./state/state.ts";
-import { USER_NAME } from "./state/users.ts";
+import { STAGES } from "./stages.ts";
+import { fastDigester } from "./store/digester.ts";
+import { Digests } from "./store/digests.ts";
 import { MemoryStore } from "./store/memory-store.ts";
 
 const FIRST_USERS_MAX = 64;
@@ -24,8 +25,8 @@ export function checkFirstUsers(cluster: Cluster, modules: readonly Module[]): v
     throw new ConfigurationError(`the genesis has ${users.length} users`, [`name 1 to ${FIRST_USERS_MAX}`]);
   const store = new MemoryStore();
   const digests = new Digests(store, [fastDigester, fastDigester]);
-  const state = new State(store, digests, DEFAULT_CONFIG, CACHE_BYTES, cluster);
-  const runner = new Runner({ commands: commandTable(modules, level), state, stages: STAGES });
+  const parts = openParts(store, digests, DEFAULT_CONFIG, CACHE_BYTES, cluster);
+  const runner = new Runner({ commands: commandTable(modules, level), parts, stages: STAGES });
   runner.beginCommit({ index: 1, time: 0, chainDigest: "" }, 0);
   for (const [at, reply] of createFirstUsers(runner).entries()) {
     if (reply.kind !== "error") continue;

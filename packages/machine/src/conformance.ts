@@ -1,10 +1,11 @@
 // The conformance tests for store adapters. They do not depend on a test runner:
 //
 //     for (const { name, run } of storeConformance({ open: () => new MemoryStore() })) it(name, run);
-import { type ByteString, compareByteStrings } from "./bytes/byte-string.ts";
-import { Random } from "./commands/random.ts";
+import { type ByteString, compareByteStrings } from "./base/byte-string.ts";
+import type { Range } from "./base/byte-tree.ts";
+import { Random } from "./base/random.ts";
 import { Batch } from "./store/batch.ts";
-import { type Entry, type Range, STORE_KEY_BYTES_MAX, type Store, type StoreReader } from "./store/store.ts";
+import { type Entry, STORE_KEY_BYTES_MAX, type Store, type StoreReader } from "./store/store.ts";
 
 export interface StoreSubject {
   /** A new, empty store. */

@@ -1,28 +1,35 @@
-export { accessErrors } from "./access/errors.ts";
+export { type Owner, packOwner, unpackOwner } from "./access/owners.ts";
 export { type Denial, denialReply, Permissions } from "./access/permissions.ts";
-export { type KeyAccess, type RuleFacts, ruleCategories } from "./access/rule-facts.ts";
+export { ruleCategories } from "./access/rule-facts.ts";
 export { ALL_CHANNELS_RULE, ALL_KEYS_RULE, ruleNamesIn, type Selector, selectorOf } from "./access/rules.ts";
+export { STEP_LIMIT_MIN } from "./access/step-limits.ts";
 export type { User } from "./access/user.ts";
 export { DEFAULT_USER, OPEN as OPEN_USER, SHA256 } from "./access/user-rules.ts";
-export { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./audit/attempts.ts";
-export { REPORT_REFUSAL } from "./audit/audited-commands.ts";
-export { compileRules, type KeyTest } from "./audit/rules.ts";
-export { ByteMap, ByteSet } from "./bytes/byte-map.ts";
+export { USER_NAME } from "./access/users.ts";
 export {
-  afterPrefix,
-  type ByteString,
-  byteString,
-  bytesOf,
-  compareByteStrings,
-  joined,
-  textOf,
-  utf8,
-  withoutLineBreaks,
-  writeBytes,
-} from "./bytes/byte-string.ts";
-export { packList, readU48, sized, U48_MAX, Unpacker, u48, varint } from "./bytes/packing.ts";
-export { sha1 } from "./bytes/sha1.ts";
-export { checkFirstUsers } from "./check-first-users.ts";
+  Budget,
+  COMPILED_BYTES_MAX,
+  COMPILED_MAX,
+  SCRIPT_BYTES_MAX,
+  SIGNATURE_STEPS,
+  STEP_LIMIT_MAX,
+} from "./accounts/budget.ts";
+export type { Deadline } from "./accounts/deadlines.ts";
+export type { Projection } from "./accounts/meta.ts";
+export { POSTPONED, RESUME } from "./accounts/postponed.ts";
+export type { Records } from "./accounts/records.ts";
+export { NO_USER, type OwnerId } from "./accounts/usage.ts";
+export {
+  defineModule,
+  type ModuleCommand,
+  type ModuleCommandOptions,
+  type ModuleContext,
+  type ModuleOptions,
+} from "./authoring/define-module.ts";
+export { guardModules } from "./authoring/determinism.ts";
+export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./authoring/module-state.ts";
+export { commandReference } from "./authoring/reference.ts";
+export { accessErrors } from "./base/access-errors.ts";
 export {
   doubleArgument,
   INT64_MAX,
@@ -38,33 +45,60 @@ export {
   rangedInteger,
   strtod,
   word,
-} from "./commands/arguments.ts";
+} from "./base/arguments.ts";
+export { ByteMap, ByteSet } from "./base/byte-map.ts";
+export {
+  afterPrefix,
+  type ByteString,
+  byteString,
+  bytesOf,
+  compareByteStrings,
+  joined,
+  textOf,
+  utf8,
+  withoutLineBreaks,
+  writeBytes,
+} from "./base/byte-string.ts";
+export type { Range } from "./base/byte-tree.ts";
 export {
   ALL_KEYS,
   type Arguments,
   type Authority,
   arityFits,
-  type CommandContext,
-  type CommandDefinition,
   type CommandExample,
-  type CommandFamily,
   type CommandFlag,
   countedKeys,
   FIRST_KEY,
+  type KeyAccess,
   type KeySpec,
   keysOf,
   type Message,
   NESTING_MAX,
   NO_KEYS,
+  type RuleFacts,
   TWO_KEYS,
-} from "./commands/command.ts";
+} from "./base/command.ts";
 export {
   CommandError,
   DeclaredError,
   type DeclaredErrors,
   declareErrors,
   OverBudget,
-} from "./commands/command-error.ts";
+} from "./base/command-error.ts";
+export { configOf, DEFAULT_CONFIG, type MachineConfig } from "./base/config.ts";
+export {
+  DATABASES,
+  databaseAt,
+  databaseOf,
+  databasePrefix,
+  isReserved,
+  isTenant,
+  locatedWords,
+  tenantOfName,
+  tenantPrefix,
+  withoutTenant,
+} from "./base/database-names.ts";
+export { verbatimReply } from "./base/error-words.ts";
 export {
   errors as kernelErrors,
   noPermission,
@@ -76,46 +110,14 @@ export {
   wouldExceed,
   wrongArity,
   wrongType,
-} from "./commands/errors.ts";
-export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
-export { guardErrors, mayEnterByzantineMode } from "./commands/guard.ts";
-export { kernelModule } from "./commands/kernel.ts";
-export { checkJoin } from "./commands/members.ts";
-export { presentObservers, removeObserver } from "./commands/observers.ts";
-export { PART } from "./commands/parts.ts";
-export { choiceCount, distinctRanks, repeatedChoices } from "./commands/random.ts";
-export { commandReference } from "./commands/reference.ts";
-export { prepareDigester, putObserver, seatMembers } from "./commands/selection.ts";
-export { heldBytes, payloadBytes } from "./commands/sizes.ts";
-export {
-  type CommandTable,
-  commandsWithin,
-  commandTable,
-  type InnerCommand,
-  mayGrow,
-  mayGrowJournals,
-  type TableEntry,
-} from "./commands/table.ts";
-export { type UserChange, userChanges } from "./commands/users.ts";
-export { cryptographicDigester } from "./digest/cryptographic-digester.ts";
-export { type ContentHash, type Digester, fastDigester } from "./digest/digester.ts";
-export { type Census, createMachine, type Machine, type MachineOptions } from "./machine.ts";
-export { piecesFrom, type Restoration, restoreAsNew, SnapshotError } from "./machine-snapshot.ts";
-export {
-  defineModule,
-  type ModuleCommand,
-  type ModuleCommandOptions,
-  type ModuleContext,
-  type ModuleOptions,
-} from "./modules/define-module.ts";
-export { guardModules } from "./modules/guard.ts";
-export type { DeadlineKind, JournalCounts, JournalHooks, Module, Records } from "./modules/module.ts";
-export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./modules/module-state.ts";
-export { isApprovedBy } from "./polls/authority.ts";
-export { ballotMessage } from "./polls/signature.ts";
-export { verbatimReply } from "./reply/error-words.ts";
-export { packReply, unpackReply } from "./reply/pack-reply.ts";
-export { formatDouble, printReply, quote } from "./reply/print-reply.ts";
+} from "./base/errors.ts";
+export { globOf, PATTERN_BYTES_MAX } from "./base/glob.ts";
+export { guardErrors } from "./base/guard-errors.ts";
+export { cursorOf, memberKey, memberOf } from "./base/layout.ts";
+export { packReply, unpackReply } from "./base/pack-reply.ts";
+export { packList, readU48, sized, U48_MAX, Unpacker, u48, varint } from "./base/packing.ts";
+export { formatDouble, printReply, quote } from "./base/print-reply.ts";
+export { choiceCount, distinctRanks, repeatedChoices } from "./base/random.ts";
 export {
   array,
   bulk,
@@ -133,53 +135,60 @@ export {
   replyBytes,
   simple,
   VALUE_BYTES,
-} from "./reply/reply.ts";
+} from "./base/reply.ts";
+export { sha1 } from "./base/sha1.ts";
+export { heldBytes, payloadBytes } from "./base/sizes.ts";
+export { BUILT_IN_MODULES, commandTable } from "./built-in.ts";
+export { checkFirstUsers } from "./check-first-users.ts";
+export { NO_MEMBER } from "./cluster/allowances.ts";
+export { commonLevel, type LevelRecord, supportOf } from "./cluster/levels.ts";
+export type { Cluster, Invitation, Learner, Roster } from "./cluster/members.ts";
+export { presentObservers } from "./cluster/members.ts";
+export { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./features/audit/attempts.ts";
+export { REPORT_REFUSAL } from "./features/audit/audited-commands.ts";
+export { compileRules, type KeyTest } from "./features/audit/rules.ts";
+export { isLease } from "./features/locks/leases.ts";
+export { checkJoin } from "./features/members/commands.ts";
+export { removeObserver } from "./features/members/observers.ts";
+export { prepareDigester, putObserver, seatMembers } from "./features/members/selection.ts";
+export { PART } from "./features/parts/commands.ts";
+export { PARTS_MAX } from "./features/parts/parts.ts";
+export { Scripts } from "./features/scripts/scripts.ts";
+export { type UserChange, userChanges } from "./features/users/commands.ts";
+export { mayEnterByzantineMode } from "./features/users/trust.ts";
+export { isApprovedBy } from "./features/votes/authority.ts";
+export { ballotMessage } from "./features/votes/signature.ts";
+export type { Collection } from "./keys/collection.ts";
+export { CountedIndex, filtered, isBulk, isLargePart, type TreeEdit, type TreeEntry } from "./keys/counted-index.ts";
+export { spareBytes } from "./keys/eviction.ts";
+export { DOCUMENT, type KeyEntry } from "./keys/headers.ts";
+export { EVICTION_POLICIES, recentUses, useOrder } from "./keys/key-uses.ts";
+export { EXPIRE_AT_MAX, Keyspace, keyBytes } from "./keys/keyspace.ts";
+export type { JournalChange, Note, ProjectedChange, ProjectionRecords } from "./keys/projections.ts";
+export { type Census, createMachine, type Machine, type MachineOptions } from "./machine.ts";
+export { piecesFrom, type Restoration, restoreAsNew, SnapshotError } from "./machine-snapshot.ts";
+export type {
+  CommandContext,
+  CommandDefinition,
+  CommandFamily,
+  CommandTable,
+  DeadlineKind,
+  JournalCounts,
+  JournalHooks,
+  Module,
+  RecordKind,
+  TableEntry,
+} from "./run/module.ts";
 export type { WorkObserver } from "./run/runner.ts";
-export { NO_MEMBER } from "./state/allowances.ts";
-export {
-  Budget,
-  COMPILED_BYTES_MAX,
-  COMPILED_MAX,
-  SCRIPT_BYTES_MAX,
-  SIGNATURE_STEPS,
-  STEP_LIMIT_MAX,
-} from "./state/budget.ts";
-export { configOf, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
-export { CountedIndex, filtered, isBulk, isLargePart, type TreeEdit, type TreeEntry } from "./state/counted-index.ts";
-export {
-  DATABASES,
-  databaseAt,
-  databaseOf,
-  databasePrefix,
-  isReserved,
-  isTenant,
-  locatedWords,
-  tenantOfName,
-  tenantPrefix,
-  withoutTenant,
-} from "./state/databases.ts";
-export type { Deadline } from "./state/deadlines.ts";
-export { spareBytes } from "./state/eviction.ts";
-export { DOCUMENT, type KeyEntry } from "./state/headers.ts";
-export { EVICTION_POLICIES, recentUses, useOrder } from "./state/key-uses.ts";
-export { type Collection, EXPIRE_AT_MAX, Keyspace, keyBytes } from "./state/keyspace.ts";
-export { cursorOf, memberKey, memberOf } from "./state/layout.ts";
-export { isLease } from "./state/leases.ts";
-export { commonLevel, type LevelRecord, supportOf } from "./state/levels.ts";
-export type { Cluster, Invitation, Learner, Roster } from "./state/members.ts";
-export { type Owner, packOwner, unpackOwner } from "./state/owners.ts";
-export { PARTS_MAX } from "./state/parts.ts";
-export { POSTPONED, RESUME } from "./state/postponed.ts";
-export type { JournalChange, Note, ProjectedChange, Projection, ProjectionRecords } from "./state/projections.ts";
-export { State } from "./state/state.ts";
-export { STEP_LIMIT_MIN } from "./state/step-limits.ts";
-export { USER_NAME } from "./state/users.ts";
+export { commandsWithin, type InnerCommand, mayGrow, mayGrowJournals } from "./run/table.ts";
+export { type LocatedProjection, projectionsWhere } from "./run/upkeep.ts";
 export { Batch } from "./store/batch.ts";
+export { cryptographicDigester } from "./store/cryptographic-digester.ts";
+export { type ContentHash, type Digester, fastDigester } from "./store/digester.ts";
 export { MemoryStore } from "./store/memory-store.ts";
 export {
   type Entry,
   pagesOf,
-  type Range,
   STORE_KEY_BYTES_MAX,
   type Store,
   StoreFailure,

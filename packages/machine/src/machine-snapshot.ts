@@ -2,14 +2,14 @@
 // digest covers the content, so the receiver verifies all of it before it replaces its own state. The transport may
 // split the bytes differently.
 import type { CommitIndex, Digest, Level, MachineSnapshot } from "@quorate/core";
-import { type ByteString, byteString, bytesOf } from "./bytes/byte-string.ts";
-import { sized, Unpacker } from "./bytes/packing.ts";
-import type { ContentHash, Digester } from "./digest/digester.ts";
-import { contentOf, DIGESTS_KEY, type Digesters, packDigests, readDigests, stateDigest } from "./digest/digests.ts";
-import { ALLOWANCES_KEY, BYTE_ALLOWANCES_KEY, META_KEY } from "./state/layout.ts";
-import { LEVELS_KEY, levelIn } from "./state/levels.ts";
-import { MEMBERS_KEY } from "./state/members.ts";
-import { packMeta, unpackMeta } from "./state/meta.ts";
+import { packMeta, unpackMeta } from "./accounts/meta.ts";
+import { type ByteString, byteString, bytesOf } from "./base/byte-string.ts";
+import { ALLOWANCES_KEY, BYTE_ALLOWANCES_KEY, META_KEY } from "./base/layout.ts";
+import { sized, Unpacker } from "./base/packing.ts";
+import { LEVELS_KEY, levelIn } from "./cluster/levels.ts";
+import { MEMBERS_KEY } from "./cluster/members.ts";
+import type { ContentHash, Digester } from "./store/digester.ts";
+import { contentOf, DIGESTS_KEY, type Digesters, packDigests, readDigests, stateDigest } from "./store/digests.ts";
 import {
   type Entry,
   pagesOf,

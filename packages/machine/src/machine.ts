@@ -24,39 +24,42 @@ import {
   type MemberNumber,
   type Millis,
 } from "@quorate/core";
-import { type AuditCensus, auditCensus } from "./audit/trails.ts";
-import { byteString, bytesOf, utf8 } from "./bytes/byte-string.ts";
-import type { Message, ScriptObserver } from "./commands/command.ts";
-import { errors } from "./commands/errors.ts";
-import { takeReport } from "./commands/eviction.ts";
-import { createFirstUsers } from "./commands/first-users.ts";
-import { lacksKeyAdministrator } from "./commands/guard.ts";
-import { type CommandTable, commandTable } from "./commands/table.ts";
-import { type Digester, fastDigester } from "./digest/digester.ts";
-import { type Digesters, Digests } from "./digest/digests.ts";
+import { POSTPONED } from "./accounts/postponed.ts";
+import { SUBJECTS } from "./accounts/suspensions.ts";
+import type { Usage } from "./accounts/tenants.ts";
+import { byteString, bytesOf, utf8 } from "./base/byte-string.ts";
+import type { Message, ScriptObserver } from "./base/command.ts";
+import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./base/config.ts";
+import { errors } from "./base/errors.ts";
+import type { Reply } from "./base/reply.ts";
+import { runSteps } from "./base/steps.ts";
+import { BUILT_IN_MODULES, commandTable } from "./built-in.ts";
+import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, supportOf } from "./cluster/levels.ts";
+import type { Cluster, Roster } from "./cluster/members.ts";
+import { type AuditCensus, auditCensus } from "./features/audit/trails.ts";
+import { Receipts } from "./features/receipts/receipts.ts";
+import { Scripts } from "./features/scripts/scripts.ts";
+import { takeReport } from "./features/settings/eviction.ts";
+import { createFirstUsers } from "./features/users/first-users.ts";
+import { lacksKeyAdministrator } from "./features/users/trust.ts";
+import { foundFirstOperators } from "./features/votes/operators.ts";
+import { type PollCensus, pollCensus } from "./features/votes/polls.ts";
+import { isEvicting } from "./keys/eviction.ts";
+import { DeadlinePassed } from "./keys/keyspace.ts";
+import { isJournal, type ProjectionCensus } from "./keys/projections.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
-import type { JournalCounts, Module } from "./modules/module.ts";
-import { moduleOfProjection } from "./modules/module-records.ts";
-import { foundFirstOperators } from "./polls/operators.ts";
-import { type PollCensus, pollCensus } from "./polls/polls.ts";
-import type { Reply } from "./reply/reply.ts";
 import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
+import type { CommandTable, JournalCounts, Module } from "./run/module.ts";
+import type { OpenParts } from "./run/parts.ts";
+import { openParts } from "./run/parts.ts";
 import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
-import { STAGES } from "./run/stages.ts";
+import { moduleOfProjection } from "./run/table.ts";
 import { continueProjections, countUses, deliverNotes, evict, reclaim, runHook } from "./run/upkeep.ts";
-import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
-import { isEvicting } from "./state/eviction.ts";
-import { DeadlinePassed } from "./state/keyspace.ts";
-import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, supportOf } from "./state/levels.ts";
-import type { Cluster, Roster } from "./state/members.ts";
-import { POSTPONED } from "./state/postponed.ts";
-import { isJournal, type ProjectionCensus } from "./state/projections.ts";
-import { State } from "./state/state.ts";
-import { SUBJECTS } from "./state/suspensions.ts";
-import { runSteps } from "./steps.ts";
+import { STAGES } from "./stages.ts";
+import { type Digester, fastDigester } from "./store/digester.ts";
+import { type Digesters, Digests } from "./store/digests.ts";
 import { type Store, StoreFailure } from "./store/store.ts";
-import type { Usage } from "./tenants/tenants.ts";
 
 export interface MachineOptions {
   readonly store: Store;
@@ -128,7 +131,7 @@ export class Machine {
   readonly #store: Store;
   readonly #digesters: Digesters;
   #index: CommitIndex;
-  #state: State;
+  #parts: OpenParts;
   #runner: Runner;
   /** For queries, which may run between two commands of a commit. */
   #reader: Runner;
@@ -152,33 +155,37 @@ export class Machine {
     this.levelMax = options.levelMax ?? LEVEL_MAX;
     this.#store = options.store;
     this.#digesters = [options.digester ?? fastDigester, options.otherDigester ?? fastDigester];
-    ({ index: this.#index, state: this.#state, runner: this.#runner, reader: this.#reader } = this.#open());
+    ({ index: this.#index, parts: this.#parts, runner: this.#runner, reader: this.#reader } = this.#open());
     this.#store.collect = () => this.flush();
   }
 
-  #open(): { index: CommitIndex; state: State; runner: Runner; reader: Runner } {
+  #open(): { index: CommitIndex; parts: OpenParts; runner: Runner; reader: Runner } {
     const { cacheBytes = CACHE_BYTES, cluster } = this.#options;
     const level = levelIn(this.#store.get(LEVELS_KEY)) ?? cluster?.level ?? LEVEL_MAX;
     this.checkLevel(level);
     const commands = commandTable(this.#modules, level);
-    const digests = new Digests(this.#store, this.#digesters);
-    const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
-    state.members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
-    state.budget.onLong = () => this.onLongCommand?.();
-    const options = { commands, state, stages: STAGES, skipped: new Set(this.#options.skip), observer: this.observer };
-    const runner = new Runner(options);
-    state.audit.actor = runner;
-    state.projections.onChange = (change) =>
-      moduleOfProjection(commands, change.projection).onKeyChange!(state, change);
-    state.projections.onJournalChange = (journal, change) =>
+    const parts = openParts(this.#store, new Digests(this.#store, this.#digesters), this.config, cacheBytes, cluster);
+    parts.members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
+    parts.budget.onLong = () => this.onLongCommand?.();
+    const options = { commands, parts, stages: STAGES, skipped: new Set(this.#options.skip), observer: this.observer };
+    const [runner, reader] = [new Runner({ ...options, watching: BUILT_IN_MODULES }), new Runner(options)];
+    const { projections } = parts;
+    projections.onChange = (change) => moduleOfProjection(commands, change.projection).onKeyChange!(runner, change);
+    projections.onJournalChange = (journal, change) =>
       moduleOfProjection(commands, journal).journals!.onChange(runner, journal, change);
-    state.projections.onJournalOverflow = (journal, change) =>
+    projections.onJournalOverflow = (journal, change) =>
       moduleOfProjection(commands, journal).journals!.onOverflow(runner, journal, change);
-    return { index: this.#store.index, state, runner, reader: new Runner(options) };
+    return { index: this.#store.index, parts, runner, reader };
   }
 
   #reopen(): void {
-    ({ index: this.#index, state: this.#state, runner: this.#runner, reader: this.#reader } = this.#open());
+    ({ index: this.#index, parts: this.#parts, runner: this.#runner, reader: this.#reader } = this.#open());
+  }
+
+  /** Whether the digester is not that of the fault model that the cluster has, or prepares. */
+  get #isChangingDigester(): boolean {
+    const { digests, members } = this.#parts;
+    return digests.isMoving || digests.digester !== members.roster.digester;
   }
 
   /** The observer must not change anything: it is called on this replica only. */
@@ -204,7 +211,7 @@ export class Machine {
 
   /** After the last commit. */
   get levels(): LevelRecord {
-    return this.#state.levels.sealed;
+    return this.#parts.levels.sealed;
   }
 
   /** The report of this build's level, if the state has another level for the member or observer. */
@@ -229,21 +236,21 @@ export class Machine {
 
   /** Log time of the last commit, or of the one that is partly applied. */
   get time(): Millis {
-    return this.#state.meta.time;
+    return this.#parts.meta.time;
   }
 
   /** The digest after the last commit. Writes all changes to the store, because it covers their content. */
   get digest(): Digest {
     invariant(!this.isApplying, "a digest in the middle of a commit");
     this.flush();
-    return this.#state.digests.digest(this.#index);
+    return this.#parts.digests.digest(this.#index);
   }
 
   /** Log time at which deadlines, garbage, keys over the limit, another digester or the first users need a commit. If that time has come: the next millisecond. */
   get nextDeadline(): Millis | undefined {
-    const { garbage, meta, projections, suspensions } = this.#state;
+    const { garbage, meta, projections, suspensions } = this.#parts;
     if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
-    if (isEvicting(meta) || this.#state.isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
+    if (isEvicting(meta) || this.#isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
     const garbageAt = suspensions.has(SUBJECTS.garbage) ? Number.POSITIVE_INFINITY : garbage.dueAt;
     const next = Math.min(nextDeadline(this.#runner), garbageAt, projections.dueAt);
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
@@ -251,11 +258,11 @@ export class Machine {
 
   /** Whether the data exceed `maxmemory`, and nothing can be evicted. */
   get isFull(): boolean {
-    return this.#state.meta.isFull !== 0;
+    return this.#parts.meta.isFull !== 0;
   }
 
   get census(): Census {
-    const { allowances, guard, isByzantine, members, meta, tenants, users } = this.#state;
+    const { allowances, guard, isByzantine, members, meta, tenants, users } = this.#reader;
     const waitOf = ({ name, number }: EpochMember) =>
       [name, Math.max(0, allowances.readyAt(number) - meta.time)] as const;
     const databases = [meta, ...meta.databases.all.values()];
@@ -265,15 +272,15 @@ export class Machine {
       keys: sum("keyCount"),
       leases: sum("leaseCount"),
       sessions: meta.sessionCount,
-      scripts: meta.scriptCount,
+      scripts: new Scripts(this.#reader).count,
       suspended: meta.suspendedCount,
-      polls: pollCensus(this.#state),
+      polls: pollCensus(this.#reader),
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
       isOpenBesideUsers: users.isOpenBesideOthers,
       refusedCommands: guard.isOn ? guard.refused : undefined,
       allowanceWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
-      audit: auditCensus(this.#state),
-      projections: this.#state.projections.census,
+      audit: auditCensus(this.#reader),
+      projections: this.#parts.projections.census,
       journals: [...meta.projections.values()]
         .flatMap((all) => all.filter(isJournal))
         .map((journal) => moduleOfProjection(this.commands, journal).journals!.countsOf(journal)),
@@ -282,12 +289,12 @@ export class Machine {
 
   /** The hash chain of receipts. During a commit, it includes the commands that have run. */
   get chain(): Chain {
-    return this.#state.receipts;
+    return new Receipts(this.#reader);
   }
 
   /** The allowance of bytes of all members together; undefined if the cluster has none. */
   get bytesPerSecond(): number | undefined {
-    const { allowances, isByzantine } = this.#state;
+    const { allowances, isByzantine } = this.#reader;
     return isByzantine ? allowances.bytesPerSecondInForce : undefined;
   }
 
@@ -303,17 +310,17 @@ export class Machine {
 
   /** Number of changes of users. */
   get usersRevision(): number {
-    return this.#state.users.revision;
+    return this.#parts.users.revision;
   }
 
   /** It tells a user from an earlier one of the same name. */
   userId(name: string): number | undefined {
-    return this.#state.users.idOf(name);
+    return this.#parts.users.idOf(name);
   }
 
   /** The same object until it changes. During a commit, it includes the commands that have run. */
   get membership(): Roster {
-    return this.#state.members.roster;
+    return this.#parts.members.roster;
   }
 
   apply(context: ApplyContext, groups: readonly CommandGroup[]): AppliedCommit<Reply> {
@@ -326,34 +333,37 @@ export class Machine {
    */
   *applyInSteps(context: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, AppliedCommit<Reply>> {
     invariant(context.index === this.index + 1, () => `commit ${context.index} does not follow ${this.index}`);
-    const state = this.#state;
+    const parts = this.#parts;
     const runner = this.#runner;
-    invariant(context.time >= state.meta.time, "log time went back");
+    invariant(context.time >= parts.meta.time, "log time went back");
     invariant(!this.isApplying, "a commit follows one that is not complete");
     this.isApplying = true;
     // The digest would write the changes without a pause.
-    const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(state.meta.time, context.time);
-    state.meta.time = context.time;
+    const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(parts.meta.time, context.time);
+    parts.meta.time = context.time;
     runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0);
     if (context.index === 1) {
-      foundFirstOperators(state);
+      foundFirstOperators(runner);
       createFirstUsers(runner);
       for (const module of this.#modules) if (module.begin) runHook(runner, module, "begin");
     }
-    if (context.endsEpoch === true) state.members.beginEpoch(context.index, state.members.roster);
+    if (context.endsEpoch === true) parts.members.beginEpoch(context.index, parts.members.roster);
     const replies = yield* this.#runWork(context, groups);
-    state.audit.seal();
-    const level = state.levels.seal();
+    for (const watcher of runner.watchers.values()) watcher.endCommit();
+    const level = parts.levels.seal();
     // Without the level, the commit stays incomplete: no query sees its state, and the store does not get it.
     const isRaised = level !== runner.level;
     if (isRaised) this.checkLevel(level);
-    state.seal(context.index);
-    state.digests.add(context, replies);
-    const { isChangingDigester } = state;
-    if (state.isFull || isFlushDue || isChangingDigester || isRaised) yield* state.flush(context.index);
-    if ((isChangingDigester && state.digests.move(context.index)) || isRaised) this.#reopen();
+    parts.log.seal(context.index, context.time);
+    parts.projections.seal();
+    parts.allowances.seal();
+    parts.members.seal();
+    parts.digests.add(context, replies);
+    const isChangingDigester = this.#isChangingDigester;
+    if (parts.flusher.isFull || isFlushDue || isChangingDigester || isRaised) yield* parts.flusher.flush(context.index);
+    if ((isChangingDigester && parts.digests.move(context.index)) || isRaised) this.#reopen();
     this.#index = context.index;
-    this.messages = state.messages;
+    this.messages = parts.messages.splice(0);
     this.commandCount = runner.commandCount;
     this.isApplying = false;
     return { replies, nextDeadline: this.nextDeadline };
@@ -361,7 +371,7 @@ export class Machine {
 
   *#runWork({ chainDigest }: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, Reply[][]> {
     const runner = this.#runner;
-    const { budget, log, meta, projections } = this.#state;
+    const { budget, log, meta, projections } = this.#parts;
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
     const [{ garbageNext }, projectedBefore] = [meta, projections.steps];
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
@@ -394,7 +404,7 @@ export class Machine {
     if (projected > 0) yield* deadlines(false, projected);
     if (meta.projections.size > 0) yield* continueProjections(runner, projectionSteps);
     for (const module of this.#modules) {
-      if (module.endCommit === undefined || !runner.recordsInUse.has(module.name)) continue;
+      if (module.endCommit === undefined || !runner.modulesInUse.has(module.name)) continue;
       runHook(runner, module, "endCommit");
       yield;
     }
@@ -421,15 +431,15 @@ export class Machine {
     user = "",
     aheadMs: Millis = 0,
   ): { readonly reply: Reply } | { readonly deadline: Millis } {
-    const state = this.#state;
+    const parts = this.#parts;
     // A read runs on one replica only, so its random numbers need not be equal on all replicas, only different each
     // time.
-    const chainDigest = `${this.#state.digests.running}/${wall}/${this.#queries++}`;
-    const before = state.mark();
+    const chainDigest = `${this.#parts.digests.running}/${wall}/${this.#queries++}`;
+    const before = parts.savepoints.mark();
     try {
       const reply = this.#reader.runQuery(
         words.map(byteString),
-        { index: this.index, time: state.meta.time, chainDigest },
+        { index: this.index, time: parts.meta.time, chainDigest },
         wall,
         user,
         aheadMs,
@@ -441,8 +451,8 @@ export class Machine {
       const cause = utf8(String(error).slice(0, CAUSE_LENGTH_MAX)).replace(/[\r\n]/g, " ");
       return { reply: errors.queryDefect.reply(cause) };
     } finally {
-      state.rollback(before);
-      if (state.isFull) this.flush();
+      parts.savepoints.rollback(before);
+      if (parts.flusher.isFull) this.flush();
     }
   }
 
@@ -459,7 +469,7 @@ export class Machine {
   /** Writes all changes to the store. Happens by itself from time to time. */
   flush(): void {
     if (this.isApplying) return;
-    if (this.#store.index < this.#index || this.#state.isFull) runSteps(this.#state.flush(this.#index));
+    if (this.#store.index < this.#index || this.#parts.flusher.isFull) runSteps(this.#parts.flusher.flush(this.#index));
   }
 
   /** Verifies the whole state against its content hash, in steps. False means that the store is corrupt. */

@@ -22,8 +22,8 @@ const work: CommandDefinition = {
   summary: "",
   syntax: "",
   examples: [],
-  run({ state }, [steps]) {
-    state.budget.step(Number(steps));
+  run({ budget }, [steps]) {
+    budget.step(Number(steps));
     return OK;
   },
 };

@@ -66,7 +66,7 @@ describe("the audit log", () => {
       "TXN THEN 3 EVICTION.SET 5 noeviction 2 INCRBY a",
       "TXN THEN 3 EVICTION.SET 5 noeviction 3 INCRBY a b",
       "PANEL.SET ops VOTERS ann",
-      "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann +@write",
+      "PANEL.GRANT ops 1 THRESHOLD ALL OPENER root +@write",
       "MEMBER.SET r3 STAKE 2 FORCE",
     );
     pass(driver, 10);
@@ -79,7 +79,7 @@ describe("the audit log", () => {
       "- client 0 USER.SET root HASH (hidden) +@all ok",
       "- client 0 USER.SET ann TOKENHASH (hidden) +@all -@admin ok",
       "root client 0 STEPS.SET 0 ok",
-      "root client 0 PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann +@write ok",
+      "root client 0 PANEL.GRANT ops 1 THRESHOLD ALL OPENER root +@write ok",
       "root client 0 MEMBER.SET r3 STAKE 2 FORCE ok",
       `- cluster 0 MEMBERS - member r3 stake 1 key ${key} + member r3 stake 2 key ${key} ok`,
       "root timer 0 EVICTION.SET 0 noeviction ok",

@@ -1,7 +1,7 @@
 // Checks the structure of a counted index: entry counts, lows, order and node sizes.
 import assert from "node:assert/strict";
-import { Unpacker, varint } from "../src/bytes/packing.ts";
-import { BYTES_MAX, ENTRIES_MAX } from "../src/state/tree-node.ts";
+import { Unpacker, varint } from "../src/base/packing.ts";
+import { BYTES_MAX, ENTRIES_MAX } from "../src/keys/tree-node.ts";
 import type { StoreReader } from "../src/store/store.ts";
 
 interface Checked {

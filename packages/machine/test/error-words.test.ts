@@ -17,7 +17,7 @@ const SERVICES = readdirSync(new URL("services/", ROOT)).filter((name) =>
 
 it("no command makes an error of plain words", () => {
   // These files define errors, or run in servers.
-  const exempt = /machine\/src\/(reply\/|waiting\/)/;
+  const exempt = /machine\/src\/(base\/(error-words|reply)\.ts|waiting\/)/;
   const sources = ["packages/machine/src/", ...SERVICES.map(moduleFolder)].flatMap(sourcesIn);
   const plain = sources.filter(
     (path) => !exempt.test(path) && /new CommandError\(|errorReply\(|kind: "error"/.test(read(path)),

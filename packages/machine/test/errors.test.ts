@@ -1,11 +1,11 @@
 import { Driver, encoded, moduleOf, splitLine } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
-import { NO_KEYS } from "../src/commands/command.ts";
-import { CommandError, declareErrors } from "../src/commands/command-error.ts";
-import { defineModule } from "../src/modules/define-module.ts";
-import { errorWords, VERBATIM } from "../src/reply/error-words.ts";
-import { printReply } from "../src/reply/print-reply.ts";
-import type { MachineConfig } from "../src/state/config.ts";
+import { defineModule } from "../src/authoring/define-module.ts";
+import { NO_KEYS } from "../src/base/command.ts";
+import { CommandError, declareErrors } from "../src/base/command-error.ts";
+import type { MachineConfig } from "../src/base/config.ts";
+import { errorWords, VERBATIM } from "../src/base/error-words.ts";
+import { printReply } from "../src/base/print-reply.ts";
 
 const errors = declareErrors("shop", { soldOut: "SOLDOUT '{0}' has only {1} seats" });
 

@@ -4,9 +4,9 @@ import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { byteString } from "../src/bytes/byte-string.ts";
-import { printReply } from "../src/reply/print-reply.ts";
-import { EVICTION_POLICIES } from "../src/state/key-uses.ts";
+import { byteString } from "../src/base/byte-string.ts";
+import { printReply } from "../src/base/print-reply.ts";
+import { EVICTION_POLICIES } from "../src/keys/key-uses.ts";
 
 function sizeOf(driver: Driver): number {
   return Number(/3\) \(integer\) (\d+)/.exec(driver.cli("EVICTION.GET"))![1]);

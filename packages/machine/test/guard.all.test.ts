@@ -474,7 +474,7 @@ describe("the audit log", () => {
     expect(driver.admin(`USER.RULES eve #${"ab".repeat(32)} resetkeys ~eve:*`)).toBe("OK");
     const trails = driver
       .entries()
-      .filter(([key]) => key.startsWith("j"))
+      .filter(([key]) => key.startsWith("u\0\x05audit"))
       .join();
     expect(trails).toContain("~eve:*");
     expect(trails).not.toContain("abab");

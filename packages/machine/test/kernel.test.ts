@@ -1,10 +1,11 @@
 import { encoded, splitLine } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
-import { bytesOf } from "../src/bytes/byte-string.ts";
-import { type CommandDefinition, NO_KEYS } from "../src/commands/command.ts";
+import { bytesOf } from "../src/base/byte-string.ts";
+import { NO_KEYS } from "../src/base/command.ts";
+import { printReply } from "../src/base/print-reply.ts";
+import { OK } from "../src/base/reply.ts";
 import { createMachine, type Machine } from "../src/machine.ts";
-import { printReply } from "../src/reply/print-reply.ts";
-import { OK } from "../src/reply/reply.ts";
+import type { CommandDefinition } from "../src/run/module.ts";
 import { MemoryStore } from "../src/store/memory-store.ts";
 
 function commit(machine: Machine, time: number, ...lines: readonly string[]): readonly string[] {

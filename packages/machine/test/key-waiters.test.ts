@@ -1,7 +1,7 @@
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
-import { bytesOf } from "../src/bytes/byte-string.ts";
-import { errorReply, NULL_ARRAY } from "../src/reply/reply.ts";
+import { bytesOf } from "../src/base/byte-string.ts";
+import { errorReply, NULL_ARRAY } from "../src/base/reply.ts";
 import { ChangeReader } from "../src/waiting/change-reader.ts";
 import { KeyWaiters } from "../src/waiting/key-waiters.ts";
 import type { ObservedState } from "../src/waiting/observed-state.ts";

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { byteString } from "../src/index.ts";
 
 const encoded = (...words: readonly string[]): string => byteString(logged(words));
-const partsOf = (driver: Driver): unknown => driver.entries().filter(([key]) => key[0] === "p" || key[0] === "x");
+const partsOf = (driver: Driver): unknown => driver.entries().filter(([key]) => key.includes("parts."));
 
 const halves = (text: string): readonly [string, string] => [text.slice(0, 7), text.slice(7)];
 
@@ -31,7 +31,7 @@ describe("a command that arrives in parts", () => {
   });
 
   it("is refused while too many others are incomplete", () => {
-    const driver = new Driver({ config: { partBytesMax: 400 } });
+    const driver = new Driver({ config: { partBytesMax: 150 } });
     expect(driver.run("PART", "x", "0", "2", "12345678").kind).toBe("simple");
     expect(driver.run("PART", "y", "0", "2", "12345678")).toMatchObject({ text: expect.stringMatching(/^OVERLOADED/) });
   });

@@ -2,8 +2,8 @@ import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { printReply } from "../src/base/print-reply.ts";
 import type { Reply } from "../src/index.ts";
-import { printReply } from "../src/reply/print-reply.ts";
 
 const integerOf = (reply: Reply): number | undefined => (reply.kind === "integer" ? Number(reply.value) : undefined);
 

@@ -13,7 +13,10 @@ import { lists } from "../../../services/redis/test/module/compare/lists.ts";
 import { sets } from "../../../services/redis/test/module/compare/sets.ts";
 import { strings } from "../../../services/redis/test/module/compare/strings.ts";
 import { zsets } from "../../../services/redis/test/module/compare/zsets.ts";
-import { bytesOf } from "../src/bytes/byte-string.ts";
+import { bytesOf } from "../src/base/byte-string.ts";
+import { printReply } from "../src/base/print-reply.ts";
+import { integer } from "../src/base/reply.ts";
+import { Sessions } from "../src/features/replies/sessions.ts";
 import {
   type CommandFamily,
   createMachine,
@@ -23,9 +26,7 @@ import {
   type Range,
   SnapshotError,
 } from "../src/index.ts";
-import { printReply } from "../src/reply/print-reply.ts";
-import { integer } from "../src/reply/reply.ts";
-import { DeadlinePassed } from "../src/state/keyspace.ts";
+import { DeadlinePassed } from "../src/keys/keyspace.ts";
 
 /** A store with an independent implementation: a sorted array. */
 class ArrayStore extends MemoryStore {
@@ -106,14 +107,19 @@ describe("a commit", () => {
         summary: "Changes a lot and throws.",
         syntax: "",
         examples: [],
-        run({ keys, state }) {
+        run(context) {
+          const { keys } = context;
           keys.writeString("a", "vandalised", "set", 5_000_000);
           keys.writeString("b", "new", "set");
           const list = keys.editCollection("c", "list");
           for (let n = 0; n < 200; n++) list.index.insertAt(n, "x");
           keys.saveCollection("c", list, "rpush");
           keys.flush();
-          state.sessions.open("9.9", { timeoutMs: 1, owner: state.owners.of(""), tenant: 0, clientKey: "" }, 0);
+          new Sessions(context).open(
+            "9.9",
+            { timeoutMs: 1, owner: context.owners.of(""), tenant: 0, clientKey: "" },
+            0,
+          );
           if (how === "fail") throw new TypeError("a bug");
           keys.readAs("d", "hash");
           throw new RangeError("not reached in a right test");

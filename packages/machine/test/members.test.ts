@@ -4,12 +4,12 @@ import { SEED } from "@quorate/test-kit";
 import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { cryptographicDigester } from "../src/digest/cryptographic-digester.ts";
-import { fastDigester } from "../src/digest/digester.ts";
-import { LargeHashes } from "../src/digest/large-hashes.ts";
+import { POSTPONED } from "../src/accounts/postponed.ts";
+import { OK } from "../src/base/reply.ts";
 import { restoreAsNew } from "../src/machine-snapshot.ts";
-import { OK } from "../src/reply/reply.ts";
-import { POSTPONED } from "../src/state/postponed.ts";
+import { cryptographicDigester } from "../src/store/cryptographic-digester.ts";
+import { fastDigester } from "../src/store/digester.ts";
+import { LargeHashes } from "../src/store/large-hashes.ts";
 import { MemoryStore } from "../src/store/memory-store.ts";
 import { Key, VoteDriver } from "./polls/fixtures.ts";
 

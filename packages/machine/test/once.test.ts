@@ -95,7 +95,7 @@ describe("ONCE", () => {
   });
 
   it("refuses new ids above the quota of a user, and still repeats replies", () => {
-    const { as, driver } = withUsers({ config: { ...DEFAULT_CONFIG, onceBytesPerUserMax: 150 } });
+    const { as, driver } = withUsers({ config: { ...DEFAULT_CONFIG, recordBytesPerUserMax: 150 } });
     expect([as("ann", "ONCE a PX 5 INCR n"), as("ann", "ONCE b INCR n")]).toEqual([ONE, TWO]);
     expect(as("ann", "ONCE c INCR n")).toMatch(/^\(error\) OOM .* 150 bytes/);
     expect([as("ann", "ONCE a INCR n"), as("bob", "ONCE c INCR n")]).toEqual([ONE, "(integer) 3"]);

@@ -6,7 +6,7 @@ import { VoteDriver, withUsers } from "./polls/fixtures.ts";
 
 const ROOT = "USER.SET root HASH scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo +@all";
 
-const REPLACE_ANN = ["USER.DROP ann", "USER.SET ann +@read +@write -@dangerous"].map((line) =>
+const REPLACE_ANN = ["USER.DROP ann CASCADE", "USER.SET ann +@read +@write -@dangerous"].map((line) =>
   encoded(line.split(" ")),
 );
 
@@ -87,7 +87,7 @@ it("a dropped user leaves no timer, vote, session, kept reply or deadline", () =
   ])
     expect(driver.as("ann", line)).not.toContain("error");
   driver.as("bob", "VOTE.CAST 2 bob yes");
-  driver.cli("USER.DROP ann");
+  driver.cli("USER.DROP ann CASCADE");
   driver.passDeadlines(100);
   expect([kinds(), driver.nextDeadline]).toEqual([before, undefined]);
 });

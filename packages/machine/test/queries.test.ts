@@ -3,7 +3,7 @@ import { invariant } from "@quorate/core";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
 import { defineModule, MemoryStore, type ModuleCommand, StoreFailure } from "../src/index.ts";
-import { Headers } from "../src/state/headers.ts";
+import { Headers } from "../src/keys/headers.ts";
 
 const dig = (depth: number): number => 1 + dig(depth + 1);
 

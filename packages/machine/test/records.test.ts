@@ -1,11 +1,12 @@
 import { InvariantError } from "@quorate/core";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
-import { type CommandDefinition, NO_KEYS } from "../src/commands/command.ts";
-import { syntaxError } from "../src/commands/errors.ts";
+import { NO_KEYS } from "../src/base/command.ts";
+import { syntaxError } from "../src/base/errors.ts";
+import { printReply } from "../src/base/print-reply.ts";
+import { array, bulk, OK } from "../src/base/reply.ts";
 import { type CommandContext, guardModules, MemoryStore, type Module, SCRIPT_BYTES_MAX } from "../src/index.ts";
-import { printReply } from "../src/reply/print-reply.ts";
-import { array, bulk, OK } from "../src/reply/reply.ts";
+import type { CommandDefinition } from "../src/run/module.ts";
 
 type Hooks = Pick<Module, "deadlines" | "endCommit">;
 

@@ -3,9 +3,9 @@ import { scaled } from "@quorate/test-kit";
 import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { bytesOf } from "../src/bytes/byte-string.ts";
+import { bytesOf } from "../src/base/byte-string.ts";
+import { printReply } from "../src/base/print-reply.ts";
 import type { Reply } from "../src/index.ts";
-import { printReply } from "../src/reply/print-reply.ts";
 
 interface Numbered {
   readonly sequence: number;
@@ -115,7 +115,7 @@ describe("a session", () => {
       if (number <= 4) expect(resolve(number)).toContain("rejected");
       else expect(resolve(number)).toMatch(/^\(error\) WINDOW/);
     }
-    const kept = (): number => driver.entries().filter(([key]) => key.startsWith("r")).length;
+    const kept = (): number => driver.recordsOf("replies.outcome").length;
     expect(kept()).toBe(4);
     driver.send({ sequence: 5, acknowledgedUpTo: 4, words: ["INCR", "n"] });
     expect(kept()).toBe(1);
@@ -173,7 +173,7 @@ describe("a session", () => {
     driver.time += 10_000_000;
     driver.run("DBSIZE");
     const entries = driver.entries();
-    expect(entries.filter(([key]) => "srx".includes(key[0]!))).toEqual([]);
+    expect(entries.filter(([key]) => key.includes("replies."))).toEqual([]);
   });
 
   it("can only be used by its user and has an unpredictable name", () => {

@@ -93,12 +93,12 @@ describe("a tenant", () => {
     driver.cli("VOTE.OPEN ops subject 50 ELSE 3 SET a 2");
     driver.user = "root";
     expect(driver.cli("TENANT.DROP shop")).toContain("remove its users first");
-    expect(["USER.DROP ann", "TENANT.DROP shop"].map((line) => driver.cli(line))).toEqual([
+    expect(["USER.DROP ann CASCADE", "TENANT.DROP shop"].map((line) => driver.cli(line))).toEqual([
       "(integer) 1",
       "(integer) 1",
     ]);
     driver.passDeadlines(1000);
-    expect(kinds()).toBe("!,a,j,l,m,yc");
+    expect([kinds(), driver.kindsOfRecords(), driver.miscounted()]).toEqual(["!,a,l,m,q,u,yc", ["audit"], []]);
     expect([driver.machine.census.keys, driver.machine.scrub()]).toEqual([0, true]);
     driver.cli("TENANT.SET shop");
     expect(driver.cli("TENANT.GET shop")).toContain("2) (integer) 17");
@@ -146,7 +146,10 @@ describe("a quota", () => {
     }
     for (const line of ["SCRIPT FLUSH", "FUNCTION FLUSH", "PANEL.DROP ops"]) driver.cli(line);
     driver.passDeadlines(100);
-    expect(bytesOf(driver)).toBe(0);
+    // The counters of panels and votes stay, so that no id is used again.
+    expect(driver.kindsOfRecords()).toEqual(["audit", "votes"]);
+    expect(driver.recordsOf("votes")).toEqual(["cexpired", "cid", "crevision", "croster"]);
+    expect([bytesOf(driver), driver.miscounted()]).toEqual([319, []]);
   });
 
   const LOOP = "for i = 1, 30000 do end";

@@ -2,9 +2,9 @@ import { scaled } from "@quorate/test-kit";
 import { Driver, moduleOf } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { utf8 } from "../src/bytes/byte-string.ts";
+import { utf8 } from "../src/base/byte-string.ts";
+import { bulk, integer } from "../src/base/reply.ts";
 import type { CommandFamily } from "../src/index.ts";
-import { bulk, integer } from "../src/reply/reply.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 const ROOT = `USER.SET root HASH ${HASH} +@all`;
@@ -67,6 +67,8 @@ describe("a timer", () => {
   it("counts for the quota of its user until it runs, is replaced or cancelled", () => {
     const driver = new Driver({ time: 1000, config: { timersPerUserMax: 2 } });
     const set = (name: string): string => driver.cli(`TIMER.SET ${name} 100 DEL a`);
+    for (const user of ["bob", "ann"])
+      driver.cli(`USER.SET ${user} TOKENHASH ${user.charCodeAt(0).toString(16).repeat(32)} +@all`);
     driver.user = "ann";
     expect([set("a"), set("b"), set("c"), set("b")]).toEqual(["OK", "OK", expect.stringContaining("2 timers"), "OK"]);
     driver.cli("TIMER.CANCEL a");

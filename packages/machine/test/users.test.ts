@@ -38,7 +38,7 @@ describe("a user", () => {
     const driver = new Driver();
     driver.cli(ROOT);
     for (const line of [
-      "TXN THEN 4 USER.SET root +@all",
+      "TXN THEN 3 USER.SET root +@all",
       "TIMER.SET t 1000 USER.DROP root",
       "TXN.EXEC 0 2 USER.DROP root",
     ])

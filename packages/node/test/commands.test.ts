@@ -1,6 +1,6 @@
 // The commands of the kernel and of all services are documented, and their examples return the documented replies.
 import { readFileSync } from "node:fs";
-import { kernelModule } from "@quorate/machine";
+import { BUILT_IN_MODULES } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
@@ -8,7 +8,7 @@ import { commandPages } from "../../../scripts/command-pages.ts";
 import { allModules, EXAMPLE_GENESIS } from "../src/services/services.ts";
 
 const MODULES = await allModules(EXAMPLE_GENESIS);
-const FAMILIES = [...MODULES, kernelModule].flatMap(({ families }) => families);
+const FAMILIES = [...MODULES, ...BUILT_IN_MODULES].flatMap(({ families }) => families);
 const commands = FAMILIES.flatMap((family) => family.commands);
 /** The driver loads the module of Redis by itself. */
 const modules = MODULES.filter((module) => module !== redisModule);

@@ -1,6 +1,6 @@
 // Broken rules of a guarded cluster.
 import { PayloadPace } from "@quorate/engine/internals";
-import { Guard } from "@quorate/machine/internals";
+import { Guard, UsedSignatures } from "@quorate/machine/internals";
 import { forgedUsers } from "../src/scenario/named/forged-users.ts";
 import { fullBlocks } from "../src/scenario/named/full-blocks.ts";
 import { type Canary, replace } from "./canary.ts";
@@ -17,7 +17,7 @@ export const GUARD_CANARIES: readonly Canary[] = [
     name: "signature-reused",
     about: "the state forgets which signed commands have run",
     scenario: () => forgedUsers,
-    sabotage: () => replace(Guard.prototype, "replyOf", () => undefined),
+    sabotage: () => replace(UsedSignatures.prototype, "replyOf", () => undefined),
     report: /ran twice/,
   },
   {

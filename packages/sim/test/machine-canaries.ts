@@ -138,7 +138,7 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     exercises: [audit],
     faults: [],
     prepare: redefine("EVAL", ({ run }) => (context, args) => {
-      const { log } = context.state;
+      const { log } = context;
       const { observer } = log;
       log.observer = undefined;
       try {
@@ -167,7 +167,7 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     exercises: [feeds],
     report: /the copy of the feed shows half a transaction/,
     prepare: redefine("TXN", ({ run }) => (context, args) => {
-      context.state.projections.undoNotes = () => undefined;
+      context.projections.undoNotes = () => undefined;
       return run(context, args);
     }),
   }),
@@ -177,7 +177,7 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     exercises: [feeds],
     report: /the copy of the feed answers MGET/,
     prepare: redefine("SETRANGE", ({ run }) => (context, args) => {
-      context.state.projections.schedule = () => undefined;
+      context.projections.schedule = () => undefined;
       return run(context, args);
     }),
   }),
@@ -398,7 +398,7 @@ export const MACHINE_CANARIES: readonly Canary[] = [
       "FLUSHALL",
       ({ run }) =>
         (context, args) =>
-          context.state.visit(0, () => run(context, args)),
+          context.databases.visit(0, () => run(context, args)),
     ),
   }),
   canary({

@@ -9,6 +9,7 @@ import {
   PUBLIC_KEY_BYTES,
 } from "@quorate/core";
 import {
+  Batch,
   byteString,
   bytesOf,
   type Cluster,
@@ -28,9 +29,11 @@ import {
   RESUME,
   type Reply,
   type Store,
+  Unpacker,
   utf8,
   type Write,
 } from "@quorate/machine";
+import { countRecord, UsageTable } from "@quorate/machine/internals";
 import { redisModule } from "@quorate/redis/module";
 import { Transaction } from "@quorate/redis/transaction";
 
@@ -175,6 +178,35 @@ export class Driver {
   /** All records of the state. */
   entries(): readonly Entry[] {
     return this.store.range({ from: "", limit: 1e9 });
+  }
+
+  /** The kinds of the records of modules that the state has, in all tenants. */
+  kindsOfRecords(): readonly string[] {
+    return [...new Set(this.#records().map(({ kind }) => kind))].sort();
+  }
+
+  /** The keys of the records of these kinds, in all tenants. */
+  recordsOf(...kinds: readonly string[]): readonly string[] {
+    return this.#records().flatMap(({ key, kind }) => (kinds.includes(kind) ? key : []));
+  }
+
+  #records(): readonly { readonly kind: string; readonly key: string }[] {
+    return this.entries().flatMap(([key]) => {
+      if (!"uo".includes(key[0]!)) return [];
+      const from = new Unpacker(key, 1);
+      from.varint();
+      return { kind: from.sized(), key: from.rest() };
+    });
+  }
+
+  /** The rows of the usage table that differ from a recount of all records. */
+  miscounted(): readonly Entry[] {
+    this.machine.flush();
+    const batch = new Batch(new MemoryStore());
+    const table = new UsageTable(batch);
+    for (const [key, record] of this.entries()) countRecord(table, key, record, 1);
+    const [counted, stored] = [batch, this.store].map((each) => each.range({ from: "q", to: "r", limit: 1e9 }));
+    return [...counted!, ...stored!].filter(([key]) => batch.get(key) !== this.store.get(key));
   }
 
   snapshot(): { pieces: Uint8Array[]; index: number; digest: string } {

@@ -1,13 +1,13 @@
 // Decides whether a user may run a command with its keys and channels. The machine and the servers use the same code.
-import type { ByteString } from "../bytes/byte-string.ts";
-import type { Arguments } from "../commands/command.ts";
-import { keysOf } from "../commands/command.ts";
-import { errors } from "../commands/errors.ts";
-import { endsWithStar, globOf } from "../commands/glob.ts";
-import type { CommandTable, TableEntry } from "../commands/table.ts";
-import type { ErrorReply } from "../reply/reply.ts";
-import { accessErrors } from "./errors.ts";
-import { firstArgument, type KeyAccess, keyAccessOf, ruleCategories, subcommandOf } from "./rule-facts.ts";
+
+import { accessErrors } from "../base/access-errors.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import type { Arguments, KnownCommand, KnownCommands } from "../base/command.ts";
+import { type KeyAccess, keysOf } from "../base/command.ts";
+import { errors } from "../base/errors.ts";
+import { endsWithStar, globOf } from "../base/glob.ts";
+import type { ErrorReply } from "../base/reply.ts";
+import { firstArgument, keyAccessOf, ruleCategories, subcommandOf } from "./rule-facts.ts";
 import { ALL_CHANNELS_RULE, ALL_KEYS_RULE, type KeyPattern, keyPatternOf, type Selector } from "./rules.ts";
 import type { User } from "./user.ts";
 
@@ -42,7 +42,7 @@ export class Permissions {
   }
 
   /** Without `words`, only the command counts. Of several denials, the one that came furthest is returned. */
-  denialOf(command: TableEntry, words: Arguments = NO_WORDS, steps?: Steps): Denial | undefined {
+  denialOf(command: KnownCommand, words: Arguments = NO_WORDS, steps?: Steps): Denial | undefined {
     const { enabled, tenant } = this.user;
     let furthest: Progress | undefined;
     if (enabled && (tenant === 0 || command.isForTenants)) {
@@ -77,13 +77,13 @@ export class Permissions {
   }
 }
 
-function nameOf(command: TableEntry, words: Arguments): string {
+function nameOf(command: KnownCommand, words: Arguments): string {
   const [name, subcommand] = [command.name.toLowerCase(), subcommandOf(command, words)];
   return command.rules?.alias ?? (subcommand === "" ? name : `${name}|${subcommand}`);
 }
 
 /** Whether these rules for commands permit the command. Users and panels have such rules. */
-export function rulesPermit(rules: readonly ByteString[], command: TableEntry, words: Arguments = NO_WORDS): boolean {
+export function rulesPermit(rules: readonly ByteString[], command: KnownCommand, words: Arguments = NO_WORDS): boolean {
   const name = command.name.toLowerCase();
   const categories = ruleCategories(command, subcommandOf(command, words)).map((category) => `@${category}`);
   const alias = command.rules?.alias;
@@ -152,7 +152,7 @@ class CompiledSelector {
   /** The commands that a rule names with a first argument. */
   readonly #withArgument: ReadonlySet<string>;
   /** For the commands whose arguments do not count. */
-  readonly #decided = new WeakMap<TableEntry, boolean>();
+  readonly #decided = new WeakMap<KnownCommand, boolean>();
 
   constructor(selector: Selector) {
     const { channels, commands, keys } = selector;
@@ -169,7 +169,7 @@ class CompiledSelector {
     return this.#compiled;
   }
 
-  permitsCommand(command: TableEntry, words: Arguments): boolean {
+  permitsCommand(command: KnownCommand, words: Arguments): boolean {
     let isPermitted = this.#decided.get(command);
     if (isPermitted !== undefined) return isPermitted;
     isPermitted = rulesPermit(this.#selector.commands, command, words);
@@ -178,7 +178,7 @@ class CompiledSelector {
     return isPermitted;
   }
 
-  checkArguments(command: TableEntry, words: Arguments, steps: Steps | undefined): Progress | undefined {
+  checkArguments(command: KnownCommand, words: Arguments, steps: Steps | undefined): Progress | undefined {
     const { rules } = command;
     if (rules?.channels !== undefined) return this.#checkChannels(rules.channels, words, steps);
     if (this.#hasAllKeys || words.length === 0) return undefined;
@@ -219,5 +219,5 @@ class CompiledSelector {
   }
 }
 
-export const mayChangeUsers = (user: User, commands: CommandTable): boolean =>
+export const mayChangeUsers = (user: User, commands: KnownCommands): boolean =>
   new Permissions(user).denialOf(commands.get("user.set")!) === undefined;

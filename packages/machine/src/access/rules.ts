@@ -1,8 +1,9 @@
 // The rules of Redis's ACL for commands, keys and channels: changes a selector by one rule. permissions.ts evaluates selectors.
-import type { ByteString } from "../bytes/byte-string.ts";
-import { PATTERN_BYTES_MAX } from "../commands/glob.ts";
-import type { CommandTable } from "../commands/table.ts";
-import { accessErrors } from "./errors.ts";
+
+import { accessErrors } from "../base/access-errors.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import type { KnownCommands } from "../base/command.ts";
+import { PATTERN_BYTES_MAX } from "../base/glob.ts";
 import { RULE_NAME_BYTES_MAX, ruleCategories } from "./rule-facts.ts";
 
 /** A command is permitted if one selector permits it with all its keys and channels. */
@@ -62,7 +63,7 @@ export const isRule = (word: ByteString): boolean =>
   LONG_FORMS.has(word.slice(0, RULE_NAME_BYTES_MAX).toLowerCase());
 
 /** `shown` is the text for errors. */
-export function withRule(selector: Selector, word: ByteString, table: CommandTable, shown: ByteString): Selector {
+export function withRule(selector: Selector, word: ByteString, table: KnownCommands, shown: ByteString): Selector {
   if (word.length > PATTERN_BYTES_MAX || /[\0-\x20]/.test(word)) throw accessErrors.ruleSyntax(shown);
   const lower = word.toLowerCase();
   if (lower === "resetkeys") return { ...selector, keys: [] };
@@ -102,7 +103,7 @@ function withCommands(rules: readonly ByteString[], rule: ByteString): readonly 
 }
 
 /** A rule with a misspelled name would deny nothing. */
-function checkName(rule: ByteString, table: CommandTable, shown: ByteString): void {
+function checkName(rule: ByteString, table: KnownCommands, shown: ByteString): void {
   const name = rule.slice(1).toLowerCase();
   const names = ruleNamesIn(table);
   if (names.has(name)) return;
@@ -114,10 +115,10 @@ function checkName(rule: ByteString, table: CommandTable, shown: ByteString): vo
     throw accessErrors.ruleName(shown);
 }
 
-const knownNames = new WeakMap<CommandTable, ReadonlySet<string>>();
+const knownNames = new WeakMap<KnownCommands, ReadonlySet<string>>();
 
 /** Commands, subcommands, and categories with their `@`. */
-export function ruleNamesIn(table: CommandTable): ReadonlySet<string> {
+export function ruleNamesIn(table: KnownCommands): ReadonlySet<string> {
   let known = knownNames.get(table);
   if (known !== undefined) return known;
   const names = ["@all", ...table.ofServers.flatMap((name) => [name, name.split("|")[0]!])];

@@ -1,9 +1,9 @@
 // Changes a user by the rules of Redis's ACL SETUSER.
-import type { ByteString } from "../bytes/byte-string.ts";
-import type { Arguments } from "../commands/command.ts";
-import { errors, shown } from "../commands/errors.ts";
-import type { CommandTable } from "../commands/table.ts";
-import { accessErrors } from "./errors.ts";
+
+import { accessErrors } from "../base/access-errors.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import type { Arguments, KnownCommands } from "../base/command.ts";
+import { errors, shown } from "../base/errors.ts";
 import { EVERYTHING, NOTHING, type Selector, withRule } from "./rules.ts";
 import { isPasswordHash, type User } from "./user.ts";
 
@@ -34,7 +34,7 @@ export const OPEN: Rules = {
   selectors: [EVERYTHING],
 };
 
-export function withRules<Changed extends User>(before: Changed, words: Arguments, table: CommandTable): Changed {
+export function withRules<Changed extends User>(before: Changed, words: Arguments, table: KnownCommands): Changed {
   if (words.length > 2 * RULES_MAX) throw accessErrors.tooManyRules(RULES_MAX, SELECTORS_MAX);
   let user = before;
   for (const rule of joinSelectors(words)) {
@@ -79,7 +79,7 @@ const CHANGES: ReadonlyMap<string, Partial<Rules>> = new Map<string, Partial<Rul
   ["skip-sanitize-payload", {}],
 ]);
 
-function changeOf({ passwords, selectors }: User, rule: ByteString, table: CommandTable): Partial<Rules> {
+function changeOf({ passwords, selectors }: User, rule: ByteString, table: KnownCommands): Partial<Rules> {
   const lower = shown(rule).toLowerCase();
   const change = CHANGES.get(lower);
   if (change !== undefined) return change;
@@ -111,7 +111,7 @@ function hashIn(rule: ByteString): ByteString {
 /** Before the hash of Redis, which has no salt. */
 export const SHA256 = "sha256$";
 
-function selectorIn(rule: ByteString, table: CommandTable): Selector {
+function selectorIn(rule: ByteString, table: KnownCommands): Selector {
   const words = rule.slice(1, -1).split(" ", 2 * RULES_MAX + 1);
   if (words.length > 2 * RULES_MAX) throw accessErrors.tooManyRules(RULES_MAX, SELECTORS_MAX);
   return words.reduce(

@@ -1,5 +1,5 @@
 // The credentials and permissions of a user.
-import type { ByteString } from "../bytes/byte-string.ts";
+import type { ByteString } from "../base/byte-string.ts";
 import type { Selector } from "./rules.ts";
 
 export interface User {

@@ -1,22 +1,29 @@
 // Makes a unit of work from a command.
-import { accessErrors } from "../access/errors.ts";
-import type { ByteString } from "../bytes/byte-string.ts";
-import type { LoggedCommand } from "../bytes/logged-command.ts";
-import { USER_AUTHORITY } from "../commands/command.ts";
-import type { Grant } from "../state/budget.ts";
-import { databaseOf, isTenant } from "../state/databases.ts";
-import type { Runner } from "./runner.ts";
-import type { Origin, Work } from "./work.ts";
+
+import type { Grant } from "../accounts/budget.ts";
+import { accessErrors } from "../base/access-errors.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import { USER_AUTHORITY } from "../base/command.ts";
+import { databaseOf, isTenant } from "../base/database-names.ts";
+import type { LoggedCommand } from "../base/logged-command.ts";
+import type { Reply } from "../base/reply.ts";
+import type { CommandContext, TableEntry } from "./module.ts";
+import type { Origin } from "./task.ts";
+import type { Work } from "./work.ts";
+
+interface Context extends CommandContext {
+  runCommand(words: readonly ByteString[], found: TableEntry | undefined): Reply;
+}
 
 /** `located` may begin with a database. */
 export function commandWork(
-  context: Runner,
+  context: Context,
   located: readonly ByteString[],
   { user, authority, via, author, start, now, aheadMs }: Origin,
   grant: Grant,
   logged?: Work["logged"],
 ): Work {
-  const { config, stepLimits, tenants, users } = context.state;
+  const { config, stepLimits, tenants, users } = context;
   const named = databaseOf(located[0]);
   const stated = tenants.exists(named) ? named : 0;
   const words = stated === 0 ? located : located.slice(1);
@@ -40,7 +47,7 @@ export function commandWork(
     command: { words, entry, stated },
     logged,
     run() {
-      context.state.budget.step(words.length);
+      context.budget.step(words.length);
       checkDatabase(work);
       return context.runCommand(words, entry);
     },
@@ -50,7 +57,7 @@ export function commandWork(
 
 /** For a command of a block. `bytes` is its size there. */
 export function loggedWork(
-  context: Runner,
+  context: Context,
   command: LoggedCommand,
   bytes: number,
   { author, start, aheadMs }: Pick<Origin, "author" | "start" | "aheadMs">,

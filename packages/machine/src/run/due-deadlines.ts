@@ -3,15 +3,12 @@
 // Lanes take turns: the lane that has used the fewest steps runs next. While deadlines are late, a record keeps those steps for the
 // next commit. So a lane with cheap deadlines never waits behind a second large deadline of another lane.
 import { invariant, type Millis } from "@quorate/core";
-import { type ByteString, compareByteStrings } from "../bytes/byte-string.ts";
-import { sized, Unpacker, varint } from "../bytes/packing.ts";
-import type { CommandContext } from "../commands/command.ts";
-import type { RegisteredDeadline } from "../commands/table.ts";
-import type { Progress } from "../modules/module.ts";
-import { NO_MEMBER } from "../state/allowances.ts";
-import { type Deadline, deadlineOf, type Lane, type LaneName } from "../state/deadlines.ts";
-import { TURNS_KEY } from "../state/layout.ts";
-import { SUBJECTS } from "../state/suspensions.ts";
+import { type Deadline, deadlineOf, type Lane, type LaneName } from "../accounts/deadlines.ts";
+import { SUBJECTS } from "../accounts/suspensions.ts";
+import { type ByteString, compareByteStrings } from "../base/byte-string.ts";
+import { sized, Unpacker, varint } from "../base/packing.ts";
+import { NO_MEMBER } from "../cluster/allowances.ts";
+import type { CommandContext, Progress, RegisteredDeadline } from "./module.ts";
 
 export interface Pass {
   /** The number of deadlines. The items of large deadlines have a limit of the same size. */
@@ -43,7 +40,7 @@ export function kindOf({ commands }: CommandContext, { kind }: LaneName): Regist
 
 /** The log time from which the payers of a lane have steps. Upkeep does not wait for them. */
 function readyAt(context: CommandContext, lane: Lane): Millis {
-  const { allowances, suspensions, tenants } = context.state;
+  const { allowances, suspensions, tenants } = context;
   const { billsMember, module, runsCommands } = kindOf(context, lane);
   // The release of a removed tenant deletes its deadlines.
   if (!tenants.exists(lane.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
@@ -58,14 +55,14 @@ function readyAt(context: CommandContext, lane: Lane): Millis {
 /** The log time at which the first deadline can run; `Infinity` if there is none. */
 export function nextDeadline(context: CommandContext): Millis {
   let next = Infinity;
-  for (const lane of context.state.deadlines.lanes)
+  for (const lane of context.deadlines.lanes)
     if (lane.next < next) next = Math.min(next, Math.max(lane.next, readyAt(context, lane)));
   return next;
 }
 
 /** The next commit continues with the rest. Until then, expired keys and leases are already invisible; other deadlines are late. */
 export function* runDueDeadlines(context: CommandContext, pass: Pass): Generator<undefined, void> {
-  const { budget, config, deadlines, projections } = context.state;
+  const { budget, config, deadlines, projections } = context;
   const queues = dueQueues(context);
   if (queues.length === 0) return;
   const steps = readTurns(context);
@@ -82,7 +79,7 @@ export function* runDueDeadlines(context: CommandContext, pass: Pass): Generator
     if (isAtLimit || (queue.kind.runsCommands === true && (!pass.runsCommands || budget.isSpent))) late.push(queue);
     else if (readyAt(context, queue.lane) > context.time) {
       // A lane that waits only for the shared allowance keeps its claim to the next turn.
-      if (context.state.allowances.readyAt(NO_MEMBER) > context.time) late.push(queue);
+      if (context.allowances.readyAt(NO_MEMBER) > context.time) late.push(queue);
     } else {
       const [{ recordBytes, stepsUsed }, projectionSteps] = [budget, projections.steps];
       // After a large deadline has used the items, each of the others gets one, up to the same number again.
@@ -105,7 +102,7 @@ export function* runDueDeadlines(context: CommandContext, pass: Pass): Generator
 
 function dueQueues(context: CommandContext): Queue[] {
   const queues: Queue[] = [];
-  for (const lane of context.state.deadlines.lanes)
+  for (const lane of context.deadlines.lanes)
     if (lane.next <= context.time)
       queues.push({ lane, kind: kindOf(context, lane), since: lane.next, steps: 0, keys: [], last: undefined });
   return queues;
@@ -128,7 +125,7 @@ function placeOf(queues: readonly Queue[], queue: Queue): number {
 }
 
 function nextKey(
-  { state, time }: CommandContext,
+  { deadlines, time }: CommandContext,
   queue: Queue,
   added: ReadonlySet<ByteString>,
 ): ByteString | undefined {
@@ -136,18 +133,18 @@ function nextKey(
     if (queue.keys.length === 0) queue.keys = queue.lane.due(time, queue.last).reverse();
     const key = (queue.last = queue.keys.pop());
     // An earlier deadline of this commit may have removed this one.
-    if (key === undefined || (!added.has(key) && state.batch.peek(key) !== undefined)) return key;
+    if (key === undefined || (!added.has(key) && deadlines.has(key))) return key;
   }
 }
 
 function runDeadline(context: CommandContext, key: ByteString, kind: RegisteredDeadline, itemsMax: number): Progress {
-  const { deadlines, suspensions } = context.state;
+  const { deadlines, suspensions } = context;
   const deadline: Deadline = deadlineOf(key);
   const { tenant } = deadline;
   const result: { progress?: Progress } = {};
   const outcome = context.runTask({
     kind: kind.name,
-    via: kind.module === "kernel" ? "cluster" : "module",
+    via: kind.isBuiltIn ? "cluster" : "module",
     database: tenant,
     tenant,
     payer: kind.runsCommands === true ? NO_MEMBER : undefined,
@@ -164,18 +161,21 @@ function runDeadline(context: CommandContext, key: ByteString, kind: RegisteredD
 }
 
 /** The steps by which lanes are ahead of a late one, by their prefixes. */
-function readTurns({ state }: CommandContext): Map<ByteString, number> {
+function readTurns({ deadlines }: CommandContext): Map<ByteString, number> {
   const steps = new Map<ByteString, number>();
-  for (const from = new Unpacker(state.batch.peek(TURNS_KEY) ?? ""); !from.done; )
-    steps.set(from.sized(), from.varint());
+  for (const from = new Unpacker(deadlines.turns); !from.done; ) steps.set(from.sized(), from.varint());
   return steps;
 }
 
-function writeTurns({ state }: CommandContext, steps: ReadonlyMap<ByteString, number>, late: readonly Queue[]): void {
+function writeTurns(
+  { deadlines }: CommandContext,
+  steps: ReadonlyMap<ByteString, number>,
+  late: readonly Queue[],
+): void {
   const least = late.reduce((min, queue) => Math.min(min, queue.steps), Infinity);
   let record = "";
   // A late lane that has had a turn stays one step ahead of a lane that becomes due later.
   for (const [prefix, used] of steps)
     if (used >= least) record += sized(prefix) + varint(Math.max(1, Math.ceil(used - least)));
-  if (record !== (state.batch.peek(TURNS_KEY) ?? "")) state.batch.set(TURNS_KEY, record || undefined);
+  deadlines.turns = record;
 }

@@ -2,13 +2,14 @@
 //
 // This file imports no feature. `stages.ts` lists the stages.
 import { InvariantError } from "@quorate/core";
-import type { CommandContext } from "../commands/command.ts";
-import { DeclaredError, Interruption, OverBudget } from "../commands/command-error.ts";
-import { errors } from "../commands/errors.ts";
-import type { ErrorReply } from "../reply/reply.ts";
-import { POSTPONED } from "../state/postponed.ts";
+import { POSTPONED } from "../accounts/postponed.ts";
+import { DeclaredError, Interruption, OverBudget } from "../base/command-error.ts";
+import { errors } from "../base/errors.ts";
+import type { ErrorReply } from "../base/reply.ts";
 import { StoreFailure } from "../store/store.ts";
-import type { Execute, Outcome, Stage, Work } from "./work.ts";
+import type { CommandContext } from "./module.ts";
+import type { Outcome } from "./task.ts";
+import type { Execute, Stage, Work } from "./work.ts";
 
 export const POSTPONEMENT: Outcome = { kind: "postponed", reply: POSTPONED };
 
@@ -28,23 +29,22 @@ export function pipeline<Context extends Executor>(stages: readonly Stage<Contex
 }
 
 function contain(work: Work, context: Executor): Outcome {
-  const { isOutermost, state } = context;
-  const { budget } = state;
-  const outer = state.meta.database;
-  const before = isOutermost ? state.mark() : state.savepoint();
+  const { budget, isOutermost } = context;
+  const outer = context.meta.database;
+  const before = isOutermost ? context.savepoints.mark() : context.savepoints.save();
   budget.begin(work.grant, work.limit, work.command?.words);
   try {
-    state.select(work.database);
-    return { kind: "done", reply: work.run(context) };
+    context.databases.select(work.database);
+    return { kind: "done", reply: work.run() };
   } catch (error) {
-    state.rollback(before);
+    context.savepoints.rollback(before);
     const isOverLimit = error instanceof OverBudget;
     if (isOverLimit && (error.declared === POSTPONED || !budget.isWhole) && work.grant === "share") return POSTPONEMENT;
     return { kind: "failed", reply: failureOf(error, work.command?.words[0] ?? work.kind, context), isOverLimit };
   } finally {
     budget.end();
-    if (!isOutermost) state.release(before);
-    state.select(outer);
+    if (!isOutermost) context.savepoints.release(before);
+    context.databases.select(outer);
   }
 }
 

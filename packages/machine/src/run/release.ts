@@ -1,46 +1,78 @@
-// Removes what a dropped user or a removed tenant has left. All its stored work has deadlines, and their keys have one prefix.
+// Removes what a dropped user or a removed tenant has left: first its deadlines, whose keys have one prefix, and then its records.
 
-import { Unpacker, varint } from "../bytes/packing.ts";
-import type { CommandContext } from "../commands/command.ts";
-import type { DeadlineKind } from "../modules/module.ts";
-import { type Deadline, deadlineOf, deadlinesPrefix } from "../state/deadlines.ts";
-import { NO_USER } from "../state/owners.ts";
-import type { State } from "../state/state.ts";
+import type { Deadline } from "../accounts/deadlines.ts";
+import { deadlineOf, deadlinesPrefix } from "../accounts/deadlines.ts";
+import { tenantRecords } from "../accounts/records.ts";
+import { NO_USER } from "../accounts/usage.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import { Unpacker, varint } from "../base/packing.ts";
 import { kindOf } from "./due-deadlines.ts";
+import type { CommandContext, DeadlineKind } from "./module.ts";
 
-/** `user` is the id of a dropped user. Without it, the tenant was removed. */
-export function release({ deadlines, meta }: State, tenant: number, user: number = NO_USER): void {
-  deadlines.add({
-    tenant: 0,
-    owner: NO_USER,
-    kind: releases.name,
-    at: meta.time,
-    id: varint(tenant) + varint(user),
-  });
+/** Records that one step searches for those of a user. */
+const PAGE = { limit: 1024, bytesMax: 1024 * 1024 };
+
+/** `user` is the id of a dropped user. Without it, the tenant was removed. `cursor` is the rest of a search. */
+export function release(
+  context: CommandContext,
+  tenant: number,
+  user: number = NO_USER,
+  cursor: ByteString = "",
+): void {
+  const id = varint(tenant) + varint(user) + cursor;
+  context.deadlines.add({ tenant: 0, owner: NO_USER, kind: releases.name, at: context.time, id });
 }
 
 /** Removes a deadline, and the records that only it would have removed. */
 export function discard(context: CommandContext, deadline: Deadline): void {
-  const { state } = context;
-  state.deadlines.remove(deadline);
-  state.visit(deadline.tenant, () => kindOf(context, deadline).discard?.(context, deadline));
-  if (!state.tenants.exists(deadline.tenant)) state.forget(deadline.tenant);
+  const { databases, deadlines, tenants } = context;
+  deadlines.remove(deadline);
+  databases.visit(deadline.tenant, () => kindOf(context, deadline).discard?.(context, deadline));
+  if (!tenants.exists(deadline.tenant)) databases.forget(deadline.tenant);
 }
 
 export const releases: DeadlineKind = {
-  name: "release",
+  name: "users.release",
   run(context, { id }) {
-    const { state } = context;
+    const { commands, databases, garbage, tenants } = context;
     const from = new Unpacker(id);
     const [tenant, user] = [from.varint(), from.varint()];
-    const prefix = deadlinesPrefix(tenant, user === NO_USER ? undefined : user);
-    const suspended = state.suspensions.firstSubject(prefix);
-    const deadline = suspended === undefined ? state.deadlines.first(prefix) : deadlineOf(suspended);
+    // A module without tenants gives its deadlines to the cluster, whichever tenant the user has.
+    const deadline =
+      user === NO_USER ? firstOf(context, tenant) : (firstOf(context, tenant, user) ?? firstOf(context, 0, user));
     if (deadline !== undefined) discard(context, deadline);
-    else if (user === NO_USER) {
-      state.visit(tenant, () => state.scoped.drop(""));
-      state.forget(tenant);
-    }
+    else if (user === NO_USER) for (const prefix of tenantRecords(tenant)) garbage.add({ kind: "prefix", prefix });
+    else
+      databases.visit(tenants.exists(tenant) ? tenant : 0, () => {
+        const cursor = releaseRecords(context, user, from.rest());
+        if (cursor !== undefined) release(context, tenant, user, cursor);
+        else for (const module of commands.modules) module.release?.(context, user);
+      });
     return { hasMore: deadline !== undefined };
   },
 };
+
+function firstOf({ deadlines, suspensions }: CommandContext, tenant: number, user?: number): Deadline | undefined {
+  const prefix = deadlinesPrefix(tenant, user);
+  const suspended = suspensions.firstSubject(prefix);
+  return suspended === undefined ? deadlines.first(prefix) : deadlineOf(suspended);
+}
+
+/** Searches one page of the next kind in which the user still owns records. Returns the cursor; undefined at the end. */
+function releaseRecords(context: CommandContext, user: number, cursor: ByteString): ByteString | undefined {
+  const kinds = [...context.commands.records.values()];
+  const from = new Unpacker(cursor || varint(0));
+  for (let [at, start] = [from.varint(), from.rest()]; at < kinds.length; [at, start] = [at + 1, ""]) {
+    const kind = kinds[at]!;
+    const records = context.records(kind);
+    if (records.usageOf(user).count === 0) continue;
+    const page = records.owners({ ...PAGE, from: start, to: undefined });
+    for (const [key, owner] of page) {
+      if (owner !== user) continue;
+      if (kind.discard === undefined) records.delete(key);
+      else kind.discard(context, key);
+    }
+    if (page.length > 0) return `${varint(at)}${page.at(-1)![0]}\0`;
+  }
+  return undefined;
+}

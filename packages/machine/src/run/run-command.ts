@@ -1,10 +1,11 @@
 // The limits of each command, also of a nested one: the sizes of its words, `maxmemory`, and the quotas of a tenant.
-import type { ByteString } from "../bytes/byte-string.ts";
-import { type CommandContext, type CommandDefinition, keysOf } from "../commands/command.ts";
-import { errors } from "../commands/errors.ts";
-import type { Reply } from "../reply/reply.ts";
-import { isTenant } from "../state/databases.ts";
-import { useOrder } from "../state/key-uses.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import { keysOf } from "../base/command.ts";
+import { isTenant } from "../base/database-names.ts";
+import { errors } from "../base/errors.ts";
+import type { Reply } from "../base/reply.ts";
+import { useOrder } from "../keys/key-uses.ts";
+import type { CommandContext, CommandDefinition } from "./module.ts";
 
 type Context = CommandContext & { readonly isQuery: boolean };
 type Words = readonly ByteString[];
@@ -17,7 +18,7 @@ export function runWithinLimits(context: Context, command: CommandDefinition, wo
   if (longest > valueBytesMax) throw errors.stringTooLong();
   if (longest > keyBytesMax && keysOf(command.keys, words).some((key) => key.length > keyBytesMax))
     throw errors.keyTooLong(keyBytesMax);
-  const { meta } = context.state;
+  const { meta } = context;
   if (
     meta.isFull !== 0 &&
     command.flags.includes("grows") &&
@@ -36,7 +37,7 @@ export function runWithinLimits(context: Context, command: CommandDefinition, wo
 }
 
 function runWithinQuotas(context: Context, command: CommandDefinition, words: Words): Reply {
-  const { meta, tenants } = context.state;
+  const { meta, tenants } = context;
   const tenant = tenants.at(meta.database)!;
   // EVAL_RO keeps its script if it comes through the log.
   const mayStore = command.flags.includes("write") || (command.runsScript === true && !context.isQuery);
@@ -48,9 +49,10 @@ function runWithinQuotas(context: Context, command: CommandDefinition, words: Wo
 }
 
 /** The keys that a command has not changed since `revision` count as read. Nested commands count their own keys. */
-function countReads({ reads, state }: Context, command: CommandDefinition, words: Words, revision: number): void {
+function countReads(context: Context, command: CommandDefinition, words: Words, revision: number): void {
+  const { reads } = context;
   if (command.runsScript === true || command.within !== undefined || command.flags.includes("no-touch")) return;
-  const { headers, meta } = state;
+  const { headers, meta } = context;
   for (const key of keysOf(command.keys, words))
     if ((headers.get(key)?.revision ?? Infinity) <= revision) reads.add(meta.database, key, 1);
 }

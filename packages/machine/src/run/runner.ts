@@ -1,4 +1,5 @@
 // The context of running work. It starts each unit through the pipeline, and runs the commands inside a unit.
+
 import {
   type ApplyContext,
   type CommandGroup,
@@ -9,39 +10,55 @@ import {
   type Millis,
   printRejection,
 } from "@quorate/core";
-import { authorize, denialOf, isAdministrator, keyFilterOf } from "../access/authorize.ts";
-import type { ByteString } from "../bytes/byte-string.ts";
-import { decodeLogged } from "../bytes/logged-command.ts";
+import type { Guard } from "../access/guard.ts";
+import type { Owners } from "../access/owners.ts";
+import type { StepLimits } from "../access/step-limits.ts";
+import type { Users } from "../access/users.ts";
+import { type Budget, UPKEEP_LIMIT } from "../accounts/budget.ts";
+import type { Deadlines } from "../accounts/deadlines.ts";
+import type { Meta } from "../accounts/meta.ts";
+import { POSTPONED } from "../accounts/postponed.ts";
+import { moduleOfKind, Records } from "../accounts/records.ts";
+import { SUBJECTS, type Suspensions } from "../accounts/suspensions.ts";
+import type { Tenants } from "../accounts/tenants.ts";
+import type { ByteString } from "../base/byte-string.ts";
 import {
   type Authority,
   arityFits,
-  type CommandDefinition,
   type Message,
   NESTING_MAX,
   type ScriptObserver,
   USER_AUTHORITY,
-} from "../commands/command.ts";
-import { OverBudget } from "../commands/command-error.ts";
-import { errors, unknownCommand, wrongArity } from "../commands/errors.ts";
-import { isVotedUserChange } from "../commands/guard.ts";
-import { Random } from "../commands/random.ts";
-import { type CommandTable, commandsWithin, type TableEntry } from "../commands/table.ts";
-import type { Module, Records } from "../modules/module.ts";
-import { ModuleRecords } from "../modules/module-records.ts";
-import { copyOfReply, OK, type Reply, replyBytes } from "../reply/reply.ts";
-import { NO_MEMBER } from "../state/allowances.ts";
-import { UPKEEP_LIMIT } from "../state/budget.ts";
-import type { MachineConfig } from "../state/config.ts";
-import { ReadCounts } from "../state/key-uses.ts";
-import type { Keyspace } from "../state/keyspace.ts";
-import { POSTPONED } from "../state/postponed.ts";
-import type { State } from "../state/state.ts";
-import { SUBJECTS } from "../state/suspensions.ts";
-import { runSteps } from "../steps.ts";
+} from "../base/command.ts";
+import { OverBudget } from "../base/command-error.ts";
+import type { MachineConfig } from "../base/config.ts";
+import { tenantPrefix } from "../base/database-names.ts";
+import { errors, unknownCommand, wrongArity } from "../base/errors.ts";
+import { decodeLogged } from "../base/logged-command.ts";
+import { Random } from "../base/random.ts";
+import { copyOfReply, OK, type Reply, replyBytes } from "../base/reply.ts";
+import { runSteps } from "../base/steps.ts";
+import { type Allowances, NO_MEMBER } from "../cluster/allowances.ts";
+import type { Levels } from "../cluster/levels.ts";
+import type { Members } from "../cluster/members.ts";
+import type { ChangeLog } from "../keys/change-log.ts";
+import type { Databases } from "../keys/databases.ts";
+import type { Garbage } from "../keys/garbage.ts";
+import type { Headers } from "../keys/headers.ts";
+import { ReadCounts } from "../keys/key-uses.ts";
+import type { Keyspace } from "../keys/keyspace.ts";
+import type { Projections } from "../keys/projections.ts";
+import type { Savepoints } from "../keys/savepoints.ts";
+import type { Digests } from "../store/digests.ts";
+import { authorize, denialOf, isAdministrator, isVotedUserChange, keyFilterOf } from "./authorize.ts";
 import { commandWork, loggedWork } from "./command-work.ts";
+import type { BuiltInModule, CommandDefinition, CommandTable, RecordKind, TableEntry, Watcher } from "./module.ts";
+import type { OpenParts } from "./parts.ts";
 import { type Executor, failureOf, pipeline } from "./pipeline.ts";
 import { runWithinLimits } from "./run-command.ts";
-import type { Execute, Outcome, Stage, Task, Via, Work } from "./work.ts";
+import { commandsWithin } from "./table.ts";
+import type { Outcome, Task, Via } from "./task.ts";
+import type { Execute, Stage, Work } from "./work.ts";
 
 /** A Byzantine author can state any timestamp. Records have 48 bits for a deadline that starts there. */
 const TIMESTAMP_MAX = 2 ** 47;
@@ -61,7 +78,9 @@ export interface WorkObserver {
 
 export interface RunnerOptions {
   readonly commands: CommandTable;
-  readonly state: State;
+  readonly parts: OpenParts;
+  /** Empty for the runner of queries. */
+  readonly watching?: readonly BuiltInModule[];
   readonly stages: readonly Stage<Runner>[];
   readonly skipped?: ReadonlySet<string>;
   readonly observer?: WorkObserver;
@@ -69,9 +88,27 @@ export interface RunnerOptions {
 
 export class Runner implements Executor {
   readonly commands: CommandTable;
-  readonly state: State;
-  readonly keys: Keyspace;
   readonly config: MachineConfig;
+  readonly digests: Digests;
+  readonly budget: Budget;
+  readonly meta: Meta;
+  readonly deadlines: Deadlines;
+  readonly suspensions: Suspensions;
+  readonly tenants: Tenants;
+  readonly members: Members;
+  readonly levels: Levels;
+  readonly allowances: Allowances;
+  readonly users: Users;
+  readonly guard: Guard;
+  readonly owners: Owners;
+  readonly stepLimits: StepLimits;
+  readonly keys: Keyspace;
+  readonly headers: Headers;
+  readonly databases: Databases;
+  readonly log: ChangeLog;
+  readonly projections: Projections;
+  readonly garbage: Garbage;
+  readonly savepoints: Savepoints;
   readonly cluster: string;
   readonly level: Level;
   /** See `MachineOptions.skip`. */
@@ -87,8 +124,13 @@ export class Runner implements Executor {
   commandCount = 0;
   /** Of the last outermost unit. */
   workKind = "";
-  /** The modules whose records this commit has used, by name. */
-  readonly recordsInUse: Map<string, Records> = new Map();
+  /** The modules whose records this commit has used. */
+  readonly modulesInUse: Set<string> = new Set();
+  /** By the name of their module. */
+  readonly watchers: Map<string, Watcher> = new Map();
+  readonly #parts: OpenParts;
+  /** By the name of their kind. */
+  readonly #records = new Map<string, { readonly module: string; readonly records: Records }>();
   /** The commands in use, in lower and upper case. `toLowerCase` makes a new string, which a map must hash. */
   readonly #used = new Map<string, TableEntry>();
   readonly #observer: WorkObserver;
@@ -106,17 +148,37 @@ export class Runner implements Executor {
   #isInScript = false;
   #random: Random | undefined;
 
-  constructor({ commands, state, stages, skipped = new Set(), observer = {} }: RunnerOptions) {
-    this.cluster = state.members.cluster.id;
-    this.level = state.levels.sealed.level;
+  constructor({ commands, parts, watching = [], stages, skipped = new Set(), observer = {} }: RunnerOptions) {
+    this.#parts = parts;
+    this.cluster = parts.members.cluster.id;
+    this.level = parts.levels.sealed.level;
     this.commands = commands;
-    this.state = state;
-    this.keys = state.keys;
-    this.config = state.config;
+    this.config = parts.config;
+    this.digests = parts.digests;
+    this.budget = parts.budget;
+    this.meta = parts.meta;
+    this.deadlines = parts.deadlines;
+    this.suspensions = parts.suspensions;
+    this.tenants = parts.tenants;
+    this.members = parts.members;
+    this.levels = parts.levels;
+    this.allowances = parts.allowances;
+    this.users = parts.users;
+    this.guard = parts.guard;
+    this.owners = parts.owners;
+    this.stepLimits = parts.stepLimits;
+    this.keys = parts.keys;
+    this.headers = parts.headers;
+    this.databases = parts.databases;
+    this.log = parts.log;
+    this.projections = parts.projections;
+    this.garbage = parts.garbage;
+    this.savepoints = parts.savepoints;
     this.skipped = skipped;
     this.#observer = observer;
     this.#pipeline = pipeline(stages, this);
     this.#work = this.#outermost = this.#idle = this.#idleWork(0);
+    for (const module of watching) if (module.watch) this.watchers.set(module.name, module.watch(this));
   }
 
   /** `aheadMs` is for the commands of timers. */
@@ -124,7 +186,8 @@ export class Runner implements Executor {
     this.#begin(context, aheadMs);
     this.commandCount = 0;
     this.replyBytesLeft = this.config.replyBytesPerCommit;
-    this.state.beginCommit();
+    this.budget.beginCommit();
+    this.budget.countsGrowth = this.isByzantine;
   }
 
   #begin({ index, time, chainDigest }: ApplyContext, aheadMs: Millis): void {
@@ -133,7 +196,7 @@ export class Runner implements Executor {
     this.#work = this.#idle = this.#idleWork(Math.min(aheadMs, time));
     this.#chainDigest = chainDigest;
     this.#ordinal = 0;
-    if (this.recordsInUse.size > 0) this.recordsInUse.clear();
+    if (this.modulesInUse.size > 0) this.modulesInUse.clear();
   }
 
   #idleWork(aheadMs: Millis): Work {
@@ -156,6 +219,10 @@ export class Runner implements Executor {
       logged: undefined,
       run: () => OK,
     };
+  }
+
+  get isByzantine(): boolean {
+    return this.members.isByzantine;
   }
 
   get user(): string {
@@ -231,7 +298,7 @@ export class Runner implements Executor {
     this.#random = undefined;
     this.workKind = work.command?.entry?.name ?? work.kind;
     if (work.grant === "query") return;
-    this.state.projections.transaction++;
+    this.projections.transaction++;
     this.#observer.begun?.(this.workName, this.workKind);
   }
 
@@ -248,7 +315,7 @@ export class Runner implements Executor {
   runLogged(envelope: Uint8Array, { aheadMs = 0, author, timestamp }: CommandGroup): Reply {
     const command = decodeLogged(envelope);
     if (isRejection(command)) {
-      this.state.allowances.spendBytes(author, envelope.length);
+      this.allowances.spendBytes(author, envelope.length);
       return errors.invalidCommand.reply(printRejection(command));
     }
     const start = Math.max(this.time, Math.min(timestamp, TIMESTAMP_MAX));
@@ -273,10 +340,10 @@ export class Runner implements Executor {
 
   runTask(task: Task): Outcome {
     const run = (): Reply => {
-      task.run(this);
+      task.run();
       return OK;
     };
-    const database = task.database ?? this.state.meta.database;
+    const database = task.database ?? this.meta.database;
     return this.#runStored({ ...this.#idle, aheadMs: this.aheadMs, ...task, database, run });
   }
 
@@ -285,7 +352,7 @@ export class Runner implements Executor {
   }
 
   #runStored(work: Work): Outcome {
-    const { meta } = this.state;
+    const { meta } = this;
     const { revision } = meta;
     const outcome = this.#execute(work);
     // Expiry and eviction are no commands, and a command of a block counts for the units inside it.
@@ -298,12 +365,26 @@ export class Runner implements Executor {
     this.#outermost.payer = member;
   }
 
-  records({ name }: Pick<Module, "name">): Records {
-    if (!this.isQuery && this.state.suspensions.has(SUBJECTS.module(name))) throw errors.moduleSuspended(name);
-    let records = this.recordsInUse.get(name);
-    if (records === undefined)
-      this.recordsInUse.set(name, (records = new ModuleRecords(this.state, name, this.commands.deadlines)));
+  records(kind: RecordKind): Records {
+    const { module, records } = this.#records.get(kind.name) ?? this.#openRecords(kind);
+    if (!this.isQuery && this.suspensions.has(SUBJECTS.module(module))) throw errors.moduleSuspended(module);
+    this.modulesInUse.add(module);
     return records;
+  }
+
+  #openRecords(kind: RecordKind): { readonly module: string; readonly records: Records } {
+    const [{ deadlines, records }, module] = [this.commands, moduleOfKind(kind)];
+    // The release of a dropped user finds only the listed kinds.
+    if (kind.hasOwners === true && !records.has(kind.name))
+      throw new TypeError(`the module ${module} must list the kind ${kind.name} in its records`);
+    const deadlineKinds = [...deadlines.values()].filter((each) => each.module === module).map(({ name }) => name);
+    const opened = { module, records: new Records(this.#parts, kind, deadlineKinds) };
+    this.#records.set(kind.name, opened);
+    return opened;
+  }
+
+  watcherOf(module: string): Watcher | undefined {
+    return this.watchers.get(module);
   }
 
   find(name: ByteString): TableEntry | undefined {
@@ -325,9 +406,9 @@ export class Runner implements Executor {
     takesTransaction = false,
   ): Reply {
     if (this.#work.grant === "upkeep") return this.#callFromUpkeep(words, found);
-    const { budget } = this.state;
+    const { budget } = this;
     budget.step(CALL_STEPS);
-    const before = isPlainRead(found) ? undefined : this.state.savepoint();
+    const before = isPlainRead(found) ? undefined : this.savepoints.save();
     const wasInScript = this.#isInScript;
     this.#depth++;
     try {
@@ -338,16 +419,16 @@ export class Runner implements Executor {
       if (wasInScript && (command.runsScript === true || command.flags.includes("no-script")))
         throw errors.notFromScript();
       const reply = this.#run(command, words);
-      return this.state.dropsRecords ? copyOfReply(reply) : reply;
+      return this.savepoints.dropsRecords ? copyOfReply(reply) : reply;
     } catch (error) {
-      if (before !== undefined) this.state.rollback(before);
+      if (before !== undefined) this.savepoints.rollback(before);
       if (error instanceof OverBudget) throw error;
       budget.step(FAILURE_STEPS);
       const reply = failureOf(error, words[0] ?? "", this);
-      if (!this.isQuery) this.state.audit.noteFailure(found, words, this.state.meta.database, reply);
+      for (const watcher of this.watchers.values()) watcher.failed(found, words, this.meta.database, reply);
       return reply;
     } finally {
-      if (before !== undefined) this.state.release(before);
+      if (before !== undefined) this.savepoints.release(before);
       this.#depth--;
       this.#isInScript = wasInScript;
     }
@@ -356,22 +437,23 @@ export class Runner implements Executor {
   /** Clients choose the data and the functions that such a command meets. So it is a unit with its own limits. */
   #callFromUpkeep(words: readonly ByteString[], found: TableEntry | undefined): Reply {
     const work = this.#work;
-    const limit = this.state.stepLimits.ofCommand(work.user, this.#outermost.payer ?? NO_MEMBER, found?.stepsMax);
-    const { database } = this.state.meta;
+    const limit = this.stepLimits.ofCommand(work.user, this.#outermost.payer ?? NO_MEMBER, found?.stepsMax);
+    const { database } = this.meta;
     return this.#execute({ ...work, database, grant: "whole", limit, run: () => this.call(words, found) }).reply;
   }
 
   rehearse<T>(run: () => T): T {
-    const before = this.state.savepoint();
+    const before = this.savepoints.save();
     const chance = this.random.save();
     const { innerReplyBytes, reads } = this;
     this.reads = new ReadCounts();
     try {
-      return this.state.budget.rehearse(() => this.state.audit.rehearse(run));
+      const watched = [...this.watchers.values()].reduce((inner, watcher) => () => watcher.rehearse(inner), run);
+      return this.budget.rehearse(watched);
     } finally {
       this.reads = reads;
-      this.state.rollback(before);
-      this.state.release(before);
+      this.savepoints.rollback(before);
+      this.savepoints.release(before);
       this.random.restore(chance);
       this.innerReplyBytes = innerReplyBytes;
     }
@@ -390,7 +472,7 @@ export class Runner implements Executor {
   }
 
   useScript(source: ByteString, idOf: (source: ByteString) => ByteString): void {
-    const { allowances, budget, isByzantine } = this.state;
+    const { allowances, budget, isByzantine } = this;
     budget.useScript(source);
     if (isByzantine && !this.isQuery) allowances.spendOnScript(this.author, idOf(source), source.length);
   }
@@ -401,9 +483,9 @@ export class Runner implements Executor {
 
   publish(message: Message): void {
     // A script can make a long message from a short command. Messages stay in memory until the commit ends.
-    this.state.budget.write(message.channel.length + message.message.length);
+    this.budget.write(message.channel.length + message.message.length);
     this.keys.checkName(message.channel);
-    this.state.messages.push({ ...message, channel: this.state.scoped.nameOf(message.channel) });
+    this.#parts.messages.push({ ...message, channel: tenantPrefix(this.meta.database) + message.channel });
   }
 
   check(words: readonly ByteString[], authority: Authority = this.authority): void {
@@ -418,15 +500,16 @@ export class Runner implements Executor {
     for (const { command, depth, words: own } of [{ command: outermost, depth: 0, words }, ...inner]) {
       // The search ends at this depth, but each timer starts at depth 0 again.
       if (depth > NESTING_MAX) throw errors.nestedTooDeeply();
-      this.state.budget.unpack(own.length);
+      this.budget.unpack(own.length);
       if (command?.flags.includes("admin")) throw errors.administrationInScript(command.name.toLowerCase());
     }
   }
 
-  #run(command: CommandDefinition, words: readonly ByteString[]): Reply {
+  #run(command: TableEntry, words: readonly ByteString[]): Reply {
     if (command.runsScript === true) this.#enterScript();
     const inner = this.innerReplyBytes;
     const reply = runWithinLimits(this, command, words);
+    for (const watcher of this.watchers.values()) watcher.succeeded(command, words);
     const { replyBytesMax } = this.#work;
     const bytes = replyBytes(reply, replyBytesMax);
     // The reply of this command usually contains the replies of its nested commands. They are not counted twice.
@@ -434,7 +517,7 @@ export class Runner implements Executor {
     if (Math.max(bytes, this.innerReplyBytes) > replyBytesMax)
       throw new OverBudget(errors.replyTooLarge.reply(replyBytesMax));
     // The digest of the commit covers the replies.
-    if (this.#depth === 0) this.state.budget.readBytes(bytes);
+    if (this.#depth === 0) this.budget.readBytes(bytes);
     return reply;
   }
 
@@ -442,7 +525,7 @@ export class Runner implements Executor {
     this.#isInScript = true;
     // SCAN and KEYS add changed headers to the digest. A replica survives a stack overflow in a query, and a script can call
     // them with little stack left. So the digest is updated here, where the stack is nearly empty.
-    if (this.isQuery) runSteps(this.state.headers.record());
+    if (this.isQuery) runSteps(this.headers.record());
   }
 
   #checked(words: readonly ByteString[], command: TableEntry | undefined, authority: Authority): TableEntry {

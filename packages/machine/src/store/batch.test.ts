@@ -1,10 +1,11 @@
 import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { ByteString } from "../bytes/byte-string.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import type { Range } from "../base/byte-tree.ts";
 import { Batch } from "./batch.ts";
 import { MemoryStore } from "./memory-store.ts";
-import { type Entry, type Range, STORE_KEY_BYTES_MAX, type StoreReader } from "./store.ts";
+import { type Entry, STORE_KEY_BYTES_MAX, type StoreReader } from "./store.ts";
 
 const keyOf = (number: number): ByteString => `k${String(number).padStart(4, "0")}`;
 

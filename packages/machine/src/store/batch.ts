@@ -2,10 +2,10 @@
 //
 // Clients choose parts of keys. All commands read and write through a batch, and it passes no key to the store that is too
 // long: such a key is missing, and to write it is an error of the command.
-import type { ByteString } from "../bytes/byte-string.ts";
-import { errors } from "../commands/errors.ts";
-import { type ByteTree, byteTree, treeRange } from "./byte-tree.ts";
-import { type Entry, isFullPage, type Range, STORE_KEY_BYTES_MAX, type StoreReader, type Write } from "./store.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import { type ByteTree, byteTree, type Range, treeRange } from "../base/byte-tree.ts";
+import { errors } from "../base/errors.ts";
+import { type Entry, isFullPage, STORE_KEY_BYTES_MAX, type StoreReader, type Write } from "./store.ts";
 import { UndoLog } from "./undo-log.ts";
 
 type Pending = ByteString | undefined;

@@ -3,13 +3,12 @@
 //
 // It has the limits of a store on disk, so that tests and the simulator fail where a replica would.
 import { type CommitIndex, invariant } from "@quorate/core";
-import type { ByteString } from "../bytes/byte-string.ts";
-import { type ByteTree, byteTree, treeRange } from "./byte-tree.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import { type ByteTree, byteTree, type Range, treeRange } from "../base/byte-tree.ts";
 import {
   checkStoreKey,
   checkStoreRange,
   type Entry,
-  type Range,
   type Store,
   type StoreReader,
   type StoreReplacement,

@@ -2,10 +2,11 @@
 // have a cache of their own.
 //
 // Large records have their own limit. It is the size that a commit may read, so that a command reads each of them only once.
-import type { ByteString } from "../bytes/byte-string.ts";
-import { allowGlobals, isGuarded } from "../modules/forbidden-globals.ts";
-import { HEADER } from "../state/layout.ts";
-import { type Entry, type Range, SMALL_RECORD_BYTES, type StoreReader } from "./store.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import type { Range } from "../base/byte-tree.ts";
+import { allowGlobals, isGuarded } from "../base/forbidden-globals.ts";
+import { HEADER, SMALL_RECORD_BYTES } from "../base/layout.ts";
+import type { Entry, StoreReader } from "./store.ts";
 
 /** Memory of a cached record besides its bytes, roughly. */
 const OVERHEAD_BYTES = 100;

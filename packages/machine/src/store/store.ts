@@ -5,21 +5,12 @@
 //
 // Invariants, checked by `storeConformance`: a commit is atomic and includes its index; a snapshot never changes and
 // does not block writers; keys are ordered as unsigned bytes.
+
 import { type CommitIndex, invariant } from "@quorate/core";
-import type { ByteString } from "../bytes/byte-string.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import type { Range } from "../base/byte-tree.ts";
 
 export type Entry = readonly [key: ByteString, value: ByteString];
-
-/** From `from` (inclusive) to `to` (exclusive; undefined: no end), ascending, or descending if `reverse`. */
-export interface Range {
-  readonly from: ByteString;
-  readonly to?: ByteString | undefined;
-  readonly reverse?: boolean;
-  /** Maximum number of entries, at least 1. */
-  readonly limit: number;
-  /** The entry with which the values reach this size is the last one. */
-  readonly bytesMax?: number | undefined;
-}
 
 /** Whether a limit of the range ended this page, so that more entries may follow. */
 export function isFullPage(
@@ -42,9 +33,6 @@ export function* pagesOf(reader: StoreReader, from: ByteString, to?: ByteString)
     range = { ...range, from: `${page.at(-1)![0]}\0` };
   }
 }
-
-/** Longer records contain a large value. The header of a key is never longer. */
-export const SMALL_RECORD_BYTES = 4096;
 
 /**
  * Thrown by a store that cannot read its data, for example because it is corrupt. Other replicas can still execute the

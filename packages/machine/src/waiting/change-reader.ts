@@ -1,9 +1,9 @@
 // Reads the change log for servers, and decodes its replies. A page has no gaps. Each replica has one reader, which follows the
 // commits only while it has listeners.
 import type { CommitIndex, Millis } from "@quorate/core";
-import { type ByteString, bytesOf } from "../bytes/byte-string.ts";
-import type { Reply } from "../reply/reply.ts";
-import { databaseOf, databasePrefix } from "../state/databases.ts";
+import { type ByteString, bytesOf } from "../base/byte-string.ts";
+import { databaseOf, databasePrefix } from "../base/database-names.ts";
+import type { Reply } from "../base/reply.ts";
 import type { ObservedState, ReadOutcome } from "./observed-state.ts";
 
 export interface KeyChange {

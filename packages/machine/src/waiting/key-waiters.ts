@@ -11,13 +11,13 @@
 // when an earlier attempt was applied, perhaps through another replica.
 
 import type { Millis } from "@quorate/core";
-import { ByteMap, ByteSet } from "../bytes/byte-map.ts";
-import { type ByteString, byteString, bytesOf } from "../bytes/byte-string.ts";
-import type { CommandDefinition } from "../commands/command.ts";
-import { keysOf } from "../commands/command.ts";
-import { CommandError } from "../commands/command-error.ts";
-import { errorReply, NULL_ARRAY, type Reply } from "../reply/reply.ts";
-import { databaseOf, databasePrefix, isReserved, locatedWords, tenantPrefix } from "../state/databases.ts";
+import { ByteMap, ByteSet } from "../base/byte-map.ts";
+import { type ByteString, byteString, bytesOf } from "../base/byte-string.ts";
+import { keysOf } from "../base/command.ts";
+import { CommandError } from "../base/command-error.ts";
+import { databaseOf, databasePrefix, isReserved, locatedWords, tenantPrefix } from "../base/database-names.ts";
+import { errorReply, NULL_ARRAY, type Reply } from "../base/reply.ts";
+import type { CommandDefinition } from "../run/module.ts";
 import type { ChangeReader } from "./change-reader.ts";
 import type { ObservedState } from "./observed-state.ts";
 

@@ -1,6 +1,6 @@
 // The state of a running replica, as servers see it.
 import type { CommitIndex } from "@quorate/core";
-import type { Reply } from "../reply/reply.ts";
+import type { Reply } from "../base/reply.ts";
 
 export type ReadOutcome =
   | { readonly kind: "reply"; readonly reply: Reply }

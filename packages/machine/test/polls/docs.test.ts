@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { BALLOT_BYTES_MAX } from "../../src/polls/ballots.ts";
-import { NUMBERS_MAX } from "../../src/polls/median.ts";
-import { COMMANDS_BYTES_MAX, SUBJECT_BYTES_MAX } from "../../src/polls/open.ts";
-import { VOTERS_MAX, WEIGHT_MAX } from "../../src/polls/panels.ts";
-import { DEFAULT_CONFIG } from "../../src/state/config.ts";
+import { DEFAULT_CONFIG } from "../../src/base/config.ts";
+import { BALLOT_BYTES_MAX } from "../../src/features/votes/ballots.ts";
+import { NUMBERS_MAX } from "../../src/features/votes/median.ts";
+import { COMMANDS_BYTES_MAX, SUBJECT_BYTES_MAX } from "../../src/features/votes/open.ts";
+import { VOTERS_MAX, WEIGHT_MAX } from "../../src/features/votes/panels.ts";
 
 it("docs/votes.md states the real limits", () => {
   const page = readFileSync(new URL("../../../../docs/votes.md", import.meta.url), "utf8");

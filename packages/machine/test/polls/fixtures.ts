@@ -1,8 +1,8 @@
 // What the tests of votes share.
 import { createPrivateKey, createPublicKey, sign } from "node:crypto";
 import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
-import { ballotMessage } from "../../src/polls/signature.ts";
-import type { Reply } from "../../src/reply/reply.ts";
+import type { Reply } from "../../src/base/reply.ts";
+import { ballotMessage } from "../../src/features/votes/signature.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 const PKCS8_PREFIX = "302e020100300506032b657004220420";

@@ -1,10 +1,10 @@
 // The work and the sizes of votes are bounded, and a failure of their commands stays inside the vote.
 import { scaled } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
-import { NUMBERS_MAX } from "../../src/polls/median.ts";
-import { VOTERS_MAX } from "../../src/polls/panels.ts";
-import { Budget } from "../../src/state/budget.ts";
-import { POSTPONED, RESUME } from "../../src/state/postponed.ts";
+import { Budget } from "../../src/accounts/budget.ts";
+import { POSTPONED, RESUME } from "../../src/accounts/postponed.ts";
+import { NUMBERS_MAX } from "../../src/features/votes/median.ts";
+import { VOTERS_MAX } from "../../src/features/votes/panels.ts";
 import { VoteDriver, withUsers } from "./fixtures.ts";
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `v${at}`);

@@ -2,7 +2,7 @@
 import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import type { Reply } from "../../src/reply/reply.ts";
+import type { Reply } from "../../src/base/reply.ts";
 import { VoteDriver } from "./fixtures.ts";
 
 const VOTERS = ["a", "b", "c", "d", "e"];
@@ -168,7 +168,8 @@ it("votes reply, end and run their commands as the reference does, and leave no 
     for (const { rule, state } of reference.votes) endings.add(`${rule} ${state}`);
     run("PANEL.DROP", "p");
     while (driver.nextDeadline !== undefined) driver.pass(100);
-    expect(driver.entries().filter(([key]) => /^(v[^c]|q|x)/.test(key))).toEqual([]);
+    expect(driver.entries().filter(([key]) => key.includes("votes."))).toEqual([]);
+    expect([driver.recordsOf("votes").filter((key) => key[0] !== "c"), driver.miscounted()]).toEqual([[], []]);
   });
   fc.assert(property, { numRuns: scaled({ small: 60, all: 120, long: 20_000 }) });
   // Three rules and six states, but a median is never rejected.

@@ -29,5 +29,6 @@ it("a member that fills the quotas of a user does not stop that user's votes thr
   expect(driver.as("root", `${OPEN} KEEP 1 ${REMOVE}`)).toBe("(integer) 3");
   expect(driver.cli(operator.ballot(driver, 3, "yes"))).toBe("approved");
   for (const ms of [60_000, 1, 1]) driver.pass(ms);
-  expect(driver.entries().filter(([key]) => /^(vd|q[^p])/.test(key))).toEqual([]);
+  expect(driver.recordsOf("votes.poll", "votes.open", "votes.motion")).toEqual([]);
+  expect(driver.recordsOf("votes").filter((key) => /^d|^c.* /.test(key))).toEqual([]);
 });

@@ -1,10 +1,11 @@
 // No way through a vote gives a user a permission that the user lacks.
 import { moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
-import { type CommandDefinition, NO_KEYS } from "../../src/commands/command.ts";
-import { isApprovedBy } from "../../src/polls/authority.ts";
-import { foundOperators } from "../../src/polls/operators.ts";
-import { integer, OK } from "../../src/reply/reply.ts";
+import { NO_KEYS } from "../../src/base/command.ts";
+import { integer, OK } from "../../src/base/reply.ts";
+import { isApprovedBy } from "../../src/features/votes/authority.ts";
+import { foundOperators } from "../../src/features/votes/operators.ts";
+import type { CommandDefinition } from "../../src/run/module.ts";
 import { Key, type VoteDriver, withUsers } from "./fixtures.ts";
 
 const FLUSH = "1 FLUSHALL";
@@ -128,7 +129,7 @@ describe("a grant", () => {
     const driver = withUsers();
     driver.as("eve", "PANEL.SET own SELF 1 VOTERS eve");
     expect(driver.as("eve", `PANEL.GRANT own 1 ${GRANT}`)).toContain("NOPERM");
-    expect(driver.as("eve", `VOTE.OPEN own s 1000 THEN 9 PANEL.GRANT own 1 ${GRANT}`)).toContain("NOPERM");
+    expect(driver.as("eve", `VOTE.OPEN own s 1000 THEN 8 PANEL.GRANT own 1 ${GRANT}`)).toContain("NOPERM");
     expect(driver.as("eve", `VOTE.OPEN own s 1000 THEN ${FLUSH}`)).toContain("NOPERM");
   });
 
@@ -169,15 +170,18 @@ describe("a panel without a grant", () => {
     expect(approve(driver, 1, "eve")).toBe("failed");
   });
 
-  it.each(["USER.SET ann -@string", "USER.SET ann OFF", "USER.DROP ann"])("runs no command after %s", (line) => {
-    const driver = withUsers();
-    driver.as("ann", "PANEL.SET p VOTERS root");
-    driver.as("ann", "VOTE.OPEN p s 1000 THEN 2 GETDEL precious");
-    // The next commit would remove the vote of a dropped user.
-    driver.user = "root";
-    const [, verdict] = driver.commit([line.split(" "), ["VOTE.CAST", "1", "root", "yes"]]);
-    expect([verdict, isIntact(driver)]).toEqual([{ kind: "simple", text: "failed" }, true]);
-  });
+  it.each(["USER.SET ann -@string", "USER.SET ann OFF", "USER.DROP ann CASCADE"])(
+    "runs no command after %s",
+    (line) => {
+      const driver = withUsers();
+      driver.as("ann", "PANEL.SET p VOTERS root");
+      driver.as("ann", "VOTE.OPEN p s 1000 THEN 2 GETDEL precious");
+      // The next commit would remove the vote of a dropped user.
+      driver.user = "root";
+      const [, verdict] = driver.commit([line.split(" "), ["VOTE.CAST", "1", "root", "yes"]]);
+      expect([verdict, isIntact(driver)]).toEqual([{ kind: "simple", text: "failed" }, true]);
+    },
+  );
 });
 
 it("only the voter casts a ballot and only the opener cancels, even against an administrator", () => {
@@ -195,9 +199,9 @@ describe("a panel of the cluster", () => {
 
   function founded(): { driver: VoteDriver; approvals: boolean[] } {
     const approvals: boolean[] = [];
-    const found: CommandDefinition["run"] = ({ state }) => {
+    const found: CommandDefinition["run"] = (context) => {
       foundOperators(
-        state,
+        context,
         keys.map(({ voter }) => voter.slice("key:".length)),
         "all",
       );
@@ -267,6 +271,6 @@ describe("a stored command", () => {
       driver.user = "root";
       return isIntact(driver);
     };
-    expect(["USER.DROP eve", "USER.SET eve RESET"].map(survives)).toEqual([true, false]);
+    expect(["USER.DROP eve CASCADE", "USER.SET eve RESET"].map(survives)).toEqual([true, false]);
   });
 });

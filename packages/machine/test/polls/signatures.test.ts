@@ -3,9 +3,9 @@ import { createHash } from "node:crypto";
 import { Point } from "@noble/ed25519";
 import { clusterOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
-import { fastDigester } from "../../src/digest/digester.ts";
+import { ballotMessage } from "../../src/features/votes/signature.ts";
 import { restoreAsNew } from "../../src/machine-snapshot.ts";
-import { ballotMessage } from "../../src/polls/signature.ts";
+import { fastDigester } from "../../src/store/digester.ts";
 import { MemoryStore } from "../../src/store/memory-store.ts";
 import { Key, VoteDriver } from "./fixtures.ts";
 

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { cmd, connect } from "@quorate/client";
 import type { MembersReport } from "@quorate/client/api";
 import { generateUserKey, importUserKey, keyUser } from "@quorate/client/keys";
-import { importVoterKey, signBallot, votesOf } from "@quorate/client/votes";
 import type { Command } from "@quorate/core";
 import { bytesOf, printReply } from "@quorate/machine";
 import {
@@ -310,14 +309,8 @@ it("quorate init --secure gives a cluster in Byzantine mode an administrator wit
   expect(users).toEqual([["admin", "RESET", "KEY", await quorate(["key", "make", keyFile]), "+@all"]]);
 });
 
-it("an open cluster gets its first administrator by a vote of the operators", async () => {
-  const { admin, cluster, quorate } = await open(false);
-  const first = `USER.SET admin KEY ${admin.publicKey} +@all`;
-  expect(await quorate(["call", ...first.split(" ")], {})).toContain("only a vote of the operators");
-  const id = await quorate(["vote", "open", "system:operators", "guard", "--for", "1d", "--on-approval", first], {});
-  const [client, key] = [connect(cluster.urls), await importVoterKey(admin.pem)];
-  const signature = await signBallot((await votesOf(client).get(Number(id)))!, key, true);
-  await client.close();
-  expect(await quorate(["call", "VOTE.CAST", id, key.voter, "yes", "SIGNATURE", signature], {})).toBe('"approved"');
-  expect(await quorate(["call", "USER.GUARDED"])).toBe("(integer) 1");
+it("an open cluster refuses its first user, and says how to guard it", async () => {
+  const { admin, quorate } = await open(false);
+  expect(await quorate(["call", "USER.SET", "admin", "KEY", admin.publicKey, "+@all"], {})).toContain("--secure");
+  expect(await quorate(["call", "USER.GUARDED"], {})).toBe("(integer) 0");
 });

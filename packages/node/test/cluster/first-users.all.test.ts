@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { rmSync } from "node:fs";
+import { toHex } from "@quorate/core";
 import { createAccess, type RunningReplica } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -20,7 +21,7 @@ async function startWatched(options: LocalClusterOptions = {}) {
   });
   const cluster = await createLocalCluster({
     ...options,
-    users,
+    users: options.byzantine ? [[...ADMIN, "KEY", toHex(makeKeyPair().publicKey)], ...users.slice(1)] : users,
     openServers: async (replica) => {
       const access = createAccess(replica);
       const ask = (): void => void answers.add(access.refusal("", replica.commands.get("get")!)?.split(" ")[0]);

@@ -112,8 +112,8 @@ it("a feed that has lost its notes starts again with all keys after a retry", ()
 });
 
 it("an administrator drops a suspended timer together with its record", () => {
-  const { world } = runWithFault("timer", DEADLINE_LOADS["timer"]!, 1);
-  expect(world.read("root", "WORK.LIST")).toMatch(/"timer".*"k0".*"noisy".*'timer' failed/s);
+  const { world } = runWithFault("timers.run", DEADLINE_LOADS["timers.run"]!, 1);
+  expect(world.read("root", "WORK.LIST")).toMatch(/"timers.run".*"k0".*"noisy".*'timers.run' failed/s);
   expect(world.as("root", "WORK.DROP 1 1 7")).toBe("(integer) 1");
   expect([world.read("eve", "TIMER.LIST"), world.read("root", "WORK.LIST")]).toEqual([
     "(empty array)",
@@ -122,7 +122,7 @@ it("an administrator drops a suspended timer together with its record", () => {
 });
 
 it("a timer that its user cancels is no longer suspended", () => {
-  const { world } = runWithFault("timer", DEADLINE_LOADS["timer"]!, 1);
+  const { world } = runWithFault("timers.run", DEADLINE_LOADS["timers.run"]!, 1);
   world.must("eve", "TIMER.CANCEL k0");
   expect(world.machine.census.suspended).toBe(0);
 });

@@ -103,7 +103,7 @@ function park(world: World, user: string, count: number, wakes: boolean): void {
 
 /** By the kind of deadline. */
 export const DEADLINE_LOADS: Readonly<Record<string, Load>> = {
-  key: {
+  "keys.expiry": {
     arm(world, user, count) {
       index(world, user);
       const script = `redis.call('hset', KEYS[1], 'text', 'a b', 'f', 1) redis.call('hpexpire', KEYS[1], ${due}, 'fields', 1, 'f')
@@ -111,16 +111,16 @@ export const DEADLINE_LOADS: Readonly<Record<string, Load>> = {
       world.many(user, count, (name) => ["EVAL", script, "2", name, `${name}x`]);
     },
   },
-  lease: {
+  "locks.end": {
     arm(world, user, count) {
       const script = `redis.call('lock.try', KEYS[1], 'a', ${due}) redis.call('lock.wait', KEYS[1], 'b', ${due}, ${3 * DUE_MS})`;
       world.many(user, count, (name) => ["EVAL", script, "1", name]);
     },
   },
-  timer: {
+  "timers.run": {
     arm: (world, user, count) => world.many(user, count, (name) => ["TIMER.SET", name, due, "EVAL", SLOW, "0"]),
   },
-  vote: {
+  "votes.end": {
     arm(world, user, count) {
       world.as(user, `PANEL.SET of-${user} VOTERS ${user}`);
       world.many(user, count, (name) => [
@@ -138,7 +138,7 @@ export const DEADLINE_LOADS: Readonly<Record<string, Load>> = {
       ]);
     },
   },
-  session: {
+  "replies.idle": {
     arm(world, user, count) {
       world.user = user;
       const opened = world.commit(Array.from({ length: count }, () => ["SESSION.OPEN", "TIMEOUT", due]));
@@ -148,8 +148,10 @@ export const DEADLINE_LOADS: Readonly<Record<string, Load>> = {
       );
     },
   },
-  once: { arm: (world, user, count) => world.many(user, count, (name) => ["ONCE", name, "PX", due, "ECHO", "kept"]) },
-  signature: {
+  "replies.once": {
+    arm: (world, user, count) => world.many(user, count, (name) => ["ONCE", name, "PX", due, "ECHO", "kept"]),
+  },
+  "replies.signed": {
     arm(world, user, count) {
       const signed = () => ({
         user,
@@ -159,8 +161,8 @@ export const DEADLINE_LOADS: Readonly<Record<string, Load>> = {
       world.apply(Array.from({ length: count }, () => encoded(["ECHO", "kept"], signed())));
     },
   },
-  parts: { arm: (world, _, count) => world.many("", count, (name) => ["PART", name, "0", "2", "bytes"]) },
-  release: {
+  "parts.end": { arm: (world, _, count) => world.many("", count, (name) => ["PART", name, "0", "2", "bytes"]) },
+  "users.release": {
     arm(world, _, count) {
       world.create("gone");
       world.many("gone", count, (name) => ["TIMER.SET", name, String(9 * DUE_MS), "DEL", name]);
@@ -175,7 +177,6 @@ export const DEADLINE_LOADS: Readonly<Record<string, Load>> = {
   "ledger.ready": { isOutsideTenants: true, arm: (world, user, count) => park(world, user, count, true) },
   "ledger.parked": { isOutsideTenants: true, arm: (world, user, count) => park(world, user, count, false) },
   "presence.loss": {
-    isOutsideTenants: true,
     arm: (world, user, count) => world.many(user, count, (name) => ["PRESENCE.BEAT", name, due]),
   },
 };

@@ -1,5 +1,5 @@
 // Each pair of loads, together with each event in the life of their owner, leaves a consistent state.
-import { MemoryStore, u48 } from "@quorate/machine";
+import { MemoryStore, varint } from "@quorate/machine";
 import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { DEADLINE_LOADS, DUE_MS, hostileUserOf, UPKEEP_LOADS, World } from "./loads.ts";
@@ -9,7 +9,7 @@ const LOADS = Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS });
 const USERS = ["eve", "mallory"];
 
 const dropUsers = (world: World): void => {
-  for (const user of USERS) world.must("root", `USER.DROP ${user}`);
+  for (const user of USERS) world.must("root", `USER.DROP ${user} CASCADE`);
 };
 
 const EVENTS: Readonly<Record<string, (world: World) => void>> = {
@@ -32,8 +32,11 @@ const EVENTS: Readonly<Record<string, (world: World) => void>> = {
 const PAIRS = LOADS.flatMap((one, at) => LOADS.slice(at).map((other) => [one, other] as const));
 const STRIDE = scaled({ small: 41, all: 3, long: 1 });
 
-/** Sessions, their replies, timers, ids of ONCE and the records of the first tenant `noisy`. */
-const isOfOwners = (key: string): boolean => "srio".includes(key[0]!) || key.startsWith(`yr${u48(17)}`);
+/** The records, usage and deadlines of the first tenant `noisy`, whose database is 17. */
+const isOfTenant = (key: string): boolean =>
+  ["u", "o", "x", "qn", "qt"].some((kind) => key.startsWith(kind + varint(17)));
+/** Their ids are the places of their creation. `ann` has 2. */
+const isOfFirstUsers = (key: string): boolean => [3, 4].some((id) => key.startsWith(`qo${varint(2 * id)}`));
 
 it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %s", (event, happen) => {
   for (const [[oneKind, one], [otherKind, other]] of PAIRS.filter(
@@ -58,26 +61,20 @@ it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %
       happen(world);
       restart();
       world.passDeadlines(1000);
-      if (event === "a removed tenant")
-        expect(
-          world.entries().filter(([key]) => isOfOwners(key)),
-          what,
-        ).toEqual([]);
+      expect(world.miscounted(), what).toEqual([]);
+      const keys = world.entries().map(([key]) => key);
+      if (event === "a removed tenant") expect(keys.filter(isOfTenant), what).toEqual([]);
+      if (event === "a removed tenant" || event === "namesakes") {
+        expect(keys.filter(isOfFirstUsers), what).toEqual([]);
+        expect(world.machine.census.journals, what).toEqual([]);
+      }
       if (event === "namesakes") expect(world.read("eve", "TIMER.LIST"), what).toBe("(empty array)");
       world.passDeadlines(4 * DUE_MS);
       return world;
     });
     expect(restarted!.machine.digest, what).toBe(steady!.machine.digest);
     expect(steady!.read("root", "WORK.LIST"), what).toBe("(empty array)");
-    // What the tenant can still remove is all that its quota counts.
-    for (const line of ["FEED.DROP changes", "PANEL.DROP of-eve", "SCRIPT FLUSH", "FLUSHALL"]) steady!.as("eve", line);
-    const { census } = steady!.machine;
-    const panel = steady!.read("eve", "PANEL.LIST") !== "(empty array)";
-    if (!panel)
-      expect(
-        census.tenants.map(({ bytes }) => bytes),
-        what,
-      ).toEqual([0, 0]);
-    expect(census.sessions, what).toBe(0);
+    expect(steady!.miscounted(), what).toEqual([]);
+    expect(steady!.machine.census.sessions, what).toBe(0);
   }
 });

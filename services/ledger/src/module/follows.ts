@@ -97,24 +97,24 @@ export function follow(ledger: Ledger, args: Arguments): Reply {
   const { context } = ledger;
   const { all, key, old, others, stream, topic } = find(ledger, args);
   context.check(appendTo(stream));
-  const owner = context.state.owners.of(context.user);
+  const owner = context.owners.of(context.user);
   write(ledger, key, all, [...others, { topic, stream, length, owner, sequence: old?.sequence ?? 0 }]);
   keepLimit(ledger, [[key, read(ledger, key)]], PER_ADDRESS_MAX);
   if (countOf(ledger) > FOLLOWS_MAX / SHARES) keepLimit(ledger, readAll(ledger), FOLLOWS_MAX);
   return OK;
 }
 
-/** The follows of deleted users stay until their room is needed, so that another user can continue their sequence. */
+/** A follow can lose its user without `USER.DROP`, when the cluster gets users or is guarded. It stays until its room is needed. */
 function keepLimit(ledger: Ledger, records: ReturnType<typeof readAll>, limit: number): void {
-  const { isAdministrator, state, user } = ledger.context;
-  const { owners } = state;
+  const { isAdministrator, user } = ledger.context;
+  const { owners } = ledger.context;
   const all = records.flatMap(([, follows]) => follows);
   if (!isAdministrator && all.filter(({ owner }) => owners.is(owner, user)).length > limit / SHARES)
     throw errors.tooManyOwnFollows(FOLLOWS_MAX / SHARES, PER_ADDRESS_MAX / SHARES);
   if (all.length <= limit) return;
   const hasUser = ({ owner }: Follow): boolean => {
     const name = owners.userOf(owner);
-    return name === "" || state.users.idOf(name) !== undefined;
+    return name === "" || ledger.context.users.idOf(name) !== undefined;
   };
   if (all.every(hasUser)) throw errors.tooManyFollows(FOLLOWS_MAX, PER_ADDRESS_MAX);
   for (const [key, follows] of records)
@@ -125,12 +125,12 @@ const appendTo = (stream: ByteString): Arguments => ["XADD", stream, "*", "field
 
 /** The hook has all permissions. So it checks those of the owner, by the rules for timers. */
 function isPermitted(
-  { commands, state }: CommandContext,
+  { commands, owners, users }: CommandContext,
   { owner, stream }: Follow,
   step: (count: number) => void,
 ): boolean {
-  const user = state.owners.userOf(owner);
-  const permissions = user === "" ? undefined : state.users.permissionsOf(user);
+  const user = owners.userOf(owner);
+  const permissions = user === "" ? undefined : users.permissionsOf(user);
   return permissions?.denialOf(commands.get("xadd")!, appendTo(stream), { step }) === undefined;
 }
 
@@ -138,6 +138,16 @@ export function unfollow(ledger: Ledger, args: Arguments): Reply {
   const { all, key, old, others } = find(ledger, args);
   write(ledger, key, all, others);
   return integer(old === undefined ? 0 : 1);
+}
+
+export const hasFollows = (ledger: Ledger, user: number): boolean =>
+  readAll(ledger).some(([, follows]) => follows.some(({ owner }) => owner.id === user));
+
+export function dropFollows(ledger: Ledger, user: number): void {
+  for (const [key, follows] of readAll(ledger)) {
+    const others = follows.filter(({ owner }) => owner.id !== user);
+    if (others.length < follows.length) write(ledger, key, follows, others);
+  }
 }
 
 export function listFollows(ledger: Ledger): Reply {
@@ -155,8 +165,8 @@ export function listFollows(ledger: Ledger): Reply {
 
 /** A transaction has paid for one copy of each event. Further copies use the allowance that the timers use too. */
 export function copyEvents(ledger: Ledger, block: number, transactions: readonly StoredTransaction[]): void {
-  const { author, state, time } = ledger.context;
-  const { allowances, budget } = state;
+  const { author, time } = ledger.context;
+  const { allowances, budget } = ledger.context;
   const hasSteps = allowances.readyAt(author) <= time;
   let unpaidSteps = 0;
   const countUnpaid = (steps: number): void => void (unpaidSteps += steps);

@@ -14,7 +14,7 @@ import { Accounts } from "./accounts.ts";
 import { readHead } from "./blocks.ts";
 import { CodeCache } from "./code-cache.ts";
 import { MODULE, moduleWith, type Verb } from "./commands.ts";
-import { follow, listFollows, unfollow } from "./follows.ts";
+import { dropFollows, follow, hasFollows, listFollows, unfollow } from "./follows.ts";
 import { initialRecords } from "./genesis.ts";
 import { blockAfter } from "./header.ts";
 import { type Definition, Ledger } from "./ledger.ts";
@@ -90,6 +90,8 @@ export function createLedgerModule(
         discard: (context, { id }) => withdraw(open(context), id),
       },
     ],
+    belongingsOf: (context, user) => (hasFollows(open(context), user) ? "follows of the ledger" : undefined),
+    release: (context, user) => dropFollows(open(context), user),
     endCommit: (context) => (stake === undefined ? seal : endCommit)(open(context)),
     ...(stake && { selectsMembers: true, begin: (context) => begin(open(context), stake) }),
   };

@@ -43,7 +43,7 @@ export class Ledger {
 
   /** Charges the command for steps, and for hashing or printing so many bytes. */
   charge(steps: number, bytes = 0): void {
-    this.context.state.budget.step(steps + Math.ceil(bytes / BYTES_PER_STEP));
+    this.context.budget.step(steps + Math.ceil(bytes / BYTES_PER_STEP));
   }
 }
 

@@ -32,7 +32,7 @@ export function findLogs(
     (addresses.size === 0 || addresses.has(log.address)) &&
     topics.length <= log.topics.length &&
     topics.every((wanted, at) => wanted.size === 0 || wanted.has(log.topics[at]!));
-  const { budget } = ledger.context.state;
+  const { budget } = ledger.context;
   const [stepsAtStart, bytesAtStart] = [budget.steps, budget.readBytesLeft];
   const found: object[] = [];
   for (const number of blocksToRead(ledger, addresses, from, to)) {

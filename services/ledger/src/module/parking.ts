@@ -60,7 +60,7 @@ export function park(ledger: Ledger, key: ByteString, hash: ByteString, raw: Byt
 
 const senderOf = ({ context }: Ledger): Sender => ({
   author: context.author,
-  owner: context.state.owners.of(context.user),
+  owner: context.owners.of(context.user),
 });
 const packSender = ({ author, owner }: Sender): ByteString => varint(author + 1) + packOwner(owner);
 const isSame = (one: Sender, other: Sender): boolean => packOwner(one.owner) === packOwner(other.owner);
@@ -145,7 +145,7 @@ export function wake(ledger: Ledger, sender: Address, nonce: bigint): void {
  */
 export function runParked(ledger: Ledger, { id, owner }: Deadline): { readonly hasMore: boolean } | undefined {
   const { context, records } = ledger;
-  const { allowances, owners } = context.state;
+  const { allowances, owners } = context;
   const sender = hexOf(id);
   const nonce = new Accounts(ledger).nonce(sender);
   const key = parkedKey(sender, nonce);

@@ -16,7 +16,7 @@ import { streamCommands } from "./commands/streams.ts";
 import { stringCommands } from "./commands/strings.ts";
 import { transactionCommands } from "./commands/transactions.ts";
 import { sortedSetCommands } from "./commands/zsets.ts";
-import { feedCommands } from "./feeds/commands.ts";
+import { dropFeedsOfUser, feedCommands, feedsOfUser } from "./feeds/commands.ts";
 import { feedHooks } from "./feeds/record.ts";
 import { SERVER_CATEGORIES, withRuleFacts } from "./rule-facts.ts";
 
@@ -41,4 +41,6 @@ export const redisModule: Module = {
   ].map(withRuleFacts),
   serverCommands: [...SERVER_CATEGORIES.keys()],
   journals: feedHooks,
+  belongingsOf: (context, user) => (feedsOfUser(context, user).length > 0 ? "feeds" : undefined),
+  release: dropFeedsOfUser,
 };

@@ -94,6 +94,8 @@ function definitionOf(
     arity,
     flags: ["connection"],
     family: group,
+    module: "redis",
+    isBuiltIn: false,
     categories,
     isForTenants: true,
     ...(subcommands.length === 0 ? undefined : { subcommands }),

@@ -1,7 +1,6 @@
 // No bytes in the log and no query stop a replica. The memory store throws if a key exceeds the limits of a store on disk.
 
 import { type CommandDefinition, commandTable, DEFAULT_CONFIG, type Reply } from "@quorate/machine";
-import { META_KEY, unpackMeta } from "@quorate/machine/internals";
 import { redisModule } from "@quorate/redis/module";
 import { SEED, scaled } from "@quorate/test-kit";
 import { clusterOf, Driver, FEW_STEPS } from "@quorate/test-kit/driver";
@@ -137,8 +136,10 @@ describe("random hostile commands, users, sessions, timestamps and parts", () =>
       }
       driver.time += 60_000;
       driver.commit([]);
-      expect(driver.store.range({ from: "p", to: "q", limit: 1 }), `seed ${seed}`).toEqual([]);
-      expect(unpackMeta(driver.store.get(META_KEY)).partBytes, `seed ${seed}`).toBe(0);
+      expect(
+        driver.entries().filter(([key]) => key.includes("parts.part")),
+        `seed ${seed}`,
+      ).toEqual([]);
       expect(driver.machine.scrub(), `seed ${seed}`).toBe(true);
     }
   });

@@ -1,5 +1,5 @@
 // Rules see only the keys that a command names. So it must use no other key.
-import { keysOf, OPEN_USER, Permissions, type State, type TableEntry } from "@quorate/machine";
+import { type Keyspace, keysOf, OPEN_USER, Permissions, type TableEntry } from "@quorate/machine";
 import { Driver, FEW_STEPS, moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { examplesOf, optionsOf } from "./hostile-commands.ts";
@@ -20,16 +20,16 @@ function variantsOf(example: Words, command: TableEntry): readonly Words[] {
 
 /** The keys that the variants of a command use, although a user without them may run it. */
 function unchecked(command: TableEntry): readonly string[] {
-  let state: State | undefined;
+  let probed: Keyspace | undefined;
   const probe: TableEntry = { ...COMMANDS.find(({ name }) => name === "DBSIZE")!, name: "PROBE" };
   const run: TableEntry["run"] = (context) => {
-    state = context.state;
+    probed = context.keys;
     return { kind: "null" };
   };
   const modules = [moduleOf({ name: "probe", title: "", commands: [{ ...probe, run }] })];
   const driver = new Driver({ config: FEW_STEPS, modules });
   driver.run("PROBE");
-  const { keys } = state!;
+  const keys = probed!;
   const used = new Set<string>();
   for (const method of ["read", "write", "remove", "removedAt"] as const) {
     const original = keys[method].bind(keys) as (...args: unknown[]) => never;

@@ -52,7 +52,7 @@ describe("a script", () => {
     );
     driver.run("SCRIPT", "FLUSH");
     for (let commits = 0; commits < 20; commits++) driver.commit([]);
-    expect(driver.entries().filter(([key]) => key.startsWith("e"))).toEqual([]);
+    expect(driver.recordsOf("scripts")).toEqual([]);
   });
 
   it.each([

@@ -21,11 +21,11 @@ export function define({ examples, ...rest }: Definition): CommandDefinition {
 export const withoutChanges =
   (run: Definition["run"]): Definition["run"] =>
   (context, args) => {
-    const before = context.state.savepoint();
+    const before = context.savepoints.save();
     try {
       return run(context, args);
     } finally {
-      context.state.rollback(before);
-      context.state.release(before);
+      context.savepoints.rollback(before);
+      context.savepoints.release(before);
     }
   };

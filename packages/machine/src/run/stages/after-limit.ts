@@ -1,7 +1,8 @@
 // Runs `afterLimit` of a command that a limit has ended and undone.
-import type { CommandDefinition } from "../../commands/command.ts";
-import { UPKEEP_LIMIT } from "../../state/budget.ts";
+
+import { UPKEEP_LIMIT } from "../../accounts/budget.ts";
 import { checkDatabase } from "../command-work.ts";
+import type { CommandDefinition } from "../module.ts";
 import type { Runner } from "../runner.ts";
 import type { Stage } from "../work.ts";
 

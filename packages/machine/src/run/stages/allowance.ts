@@ -1,12 +1,12 @@
 // Postpones the commands of a member that has to wait, and charges the member that pays for a unit of work.
-import { isPostponing, postpone } from "../../state/postponed.ts";
+import { isPostponing, postpone } from "../../accounts/postponed.ts";
 import { POSTPONEMENT } from "../pipeline.ts";
 import type { Runner } from "../runner.ts";
 import type { Stage, Work } from "../work.ts";
 
 export const allowance: Stage<Runner> = (work, context, next) => {
   if (!context.isOutermost) return next(work);
-  const { allowances, budget, meta } = context.state;
+  const { allowances, budget, meta } = context;
   const { grownBytes, stepsUsed } = budget;
   const outcome = mustWait(work, context) ? POSTPONEMENT : next(work);
   if (outcome.kind === "postponed") postpone(meta, work.author);
@@ -18,7 +18,7 @@ export const allowance: Stage<Runner> = (work, context, next) => {
   return outcome;
 };
 
-function mustWait({ author, command, logged }: Work, { state: { allowances, meta } }: Runner): boolean {
+function mustWait({ author, command, logged }: Work, { allowances, meta }: Runner): boolean {
   if (logged === undefined || !(isPostponing(meta, author) || allowances.readyAt(author) > meta.time)) return false;
   const overtakes = command!.stated === 0 && command!.entry?.flags.includes("overtakes") === true;
   return !(overtakes && allowances.takeOvertake(author, logged.command));

@@ -1,6 +1,6 @@
 // Limits the size of the replies of one commit. They stay in memory until the commit ends.
-import { errors } from "../../commands/errors.ts";
-import { replyBytes } from "../../reply/reply.ts";
+import { errors } from "../../base/errors.ts";
+import { replyBytes } from "../../base/reply.ts";
 import type { Runner } from "../runner.ts";
 import { refusal, type Stage } from "../work.ts";
 
@@ -11,7 +11,7 @@ const KEPT_BYTES_PER_STEP = 32;
 
 export const replyRoom: Stage<Runner> = (work, context, next) => {
   if (work.logged === undefined) return next(work);
-  const { allowances, budget, config } = context.state;
+  const { allowances, budget, config } = context;
   const { mayBeLarge, stepsUsed } = budget;
   const ordinaryBytes = Math.max(context.replyBytesLeft, SHORT_REPLY_BYTES);
   const bytesMax = Math.min(config.replyBytesMax, mayBeLarge ? config.replyBytesPerCommit : ordinaryBytes);

@@ -1,5 +1,5 @@
 // Leaves out the work that operators have named, because it stops replicas. A skipped deadline or hook is suspended.
-import { errors } from "../../commands/errors.ts";
+import { errors } from "../../base/errors.ts";
 import type { Runner } from "../runner.ts";
 import { refusal, type Stage } from "../work.ts";
 

@@ -1,5 +1,5 @@
 // Refuses the commands of a tenant that has used its steps, and charges the tenant that pays for a unit of work.
-import { accessErrors } from "../../access/errors.ts";
+import { accessErrors } from "../../base/access-errors.ts";
 import type { Runner } from "../runner.ts";
 import { refusal, type Stage } from "../work.ts";
 
@@ -8,7 +8,7 @@ export const JOURNAL = "journal";
 
 export const tenant: Stage<Runner> = (work, context, next) => {
   if (work.tenant === 0 || !context.isOutermost) return next(work);
-  const { budget, tenants } = context.state;
+  const { budget, tenants } = context;
   const [payer, isQuery] = [tenants.at(work.tenant), work.grant === "query"];
   if (payer === undefined) return next(work);
   // After an idle period, log time is behind the timestamp of the command. A refusal costs nothing: otherwise clients that repeat

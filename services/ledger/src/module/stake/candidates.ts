@@ -22,7 +22,7 @@ export function slashedSeats(ledger: Ledger): readonly Seat[] {
 
 /** The members and the observers. */
 export function replicasOf({ context }: Ledger): readonly EpochMember[] {
-  const { roster } = context.state.members;
+  const { roster } = context.members;
   return [...roster.members, ...presentObservers(roster)];
 }
 
@@ -44,7 +44,7 @@ export function placeCandidates(ledger: Ledger): void {
 
 function keptReplica(ledger: Ledger, candidate: Candidate): MemberNumber | undefined {
   const { context } = ledger;
-  const { roster } = context.state.members;
+  const { roster } = context.members;
   const { address, isActive, name, replica } = candidate;
   if (replica === undefined || roster.members.some(({ number }) => number === replica)) return replica;
   const observer = presentObservers(roster).find(({ number }) => number === replica);
@@ -71,7 +71,7 @@ function newReplica(
   if (rival === undefined) {
     const number = putObserver(ledger.context, { name, address, publicKey: fromHex(key) });
     // A member keeps its number with a new key, and so keeps its users. An observer gets a new number.
-    if (replaced !== undefined) ledger.context.state.guard.passSeat(replaced, number);
+    if (replaced !== undefined) ledger.context.guard.passSeat(replaced, number);
     return number;
   }
   const hasKeys = hasKey(rival, candidate) && ledger.definition.settings.stake!.attesters[rival.number] === attester;

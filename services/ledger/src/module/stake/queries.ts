@@ -124,7 +124,7 @@ export function termReport(ledger: Ledger): TermReport {
 }
 
 function alertsOf(ledger: Ledger, { obstacle }: Stage): readonly StakeAlert[] {
-  const { members } = ledger.context.state.members.roster;
+  const { members } = ledger.context.members.roster;
   const [total, slashed] = [members.reduce((sum, { stake }) => sum + stake, 0), slashedSeats(ledger)];
   return members.flatMap(({ name, number, stake }) => {
     const kinds: StakeAlert["kind"][] = [];
@@ -147,7 +147,7 @@ export function stakeReport(ledger: Ledger, accounts: Accounts): StakeReport {
   return {
     ...termReport(ledger),
     ...{ contract: VALIDATORS, owner, governor, parameters: PARAMETERS.get(ledger) },
-    awaitsUsers: !ledger.context.state.isByzantine && !mayEnterByzantineMode(ledger.context),
+    awaitsUsers: !ledger.context.isByzantine && !mayEnterByzantineMode(ledger.context),
     candidates: candidateReports(ledger, contract),
     proposals: summaries.map(proposalReport),
   };

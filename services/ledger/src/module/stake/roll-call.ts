@@ -85,7 +85,7 @@ export function ready(ledger: Ledger, args: Arguments): Reply {
   )
     throw errors.falseSignature();
   ledger.charge(SIGNATURE_STEPS);
-  const { cluster } = ledger.context.state.members;
+  const { cluster } = ledger.context.members;
   const statement = memberStatement(cluster.id, answerStatement(args.slice(0, -1)));
   if (!cluster.verify(replica.publicKey, statement, bytesOfHex(signature))) throw errors.falseSignature();
   const key = toHex(replica.publicKey);
@@ -157,7 +157,7 @@ function without(ledger: Ledger, ballot: Ballot, silent: readonly MemberNumber[]
 
 /** Each selected committee is in Byzantine mode. A cluster in crash mode begins to change its digester. */
 function prepareByzantineMode({ context }: Ledger): boolean {
-  return context.state.isByzantine || (mayEnterByzantineMode(context) && prepareDigester(context.state, true));
+  return context.isByzantine || (mayEnterByzantineMode(context) && prepareDigester(context, true));
 }
 
 function select(ledger: Ledger, stage: Stage, ballot: Ballot): void {

@@ -142,7 +142,7 @@ function execute(window: Window, operation: Operation): Reply {
 const OPERATION_STEPS = 12;
 
 function bitfield(context: CommandContext, key: ByteString, operations: readonly Operation[]): Reply {
-  const { keys, config, state } = context;
+  const { keys, config } = context;
   const entry = keys.readAs(key, "string");
   const value = entry?.body ?? "";
   const written = operations.filter(({ name }) => name !== "get");
@@ -150,8 +150,8 @@ function bitfield(context: CommandContext, key: ByteString, operations: readonly
   if (length > config.valueBytesMax) throw kernelErrors.stringTooLong();
   const start = operations.reduce((least, { offset }) => Math.min(least, Math.floor(offset / 8)), length);
   const end = Math.min(length, Math.max(start, ...bytesNeeded(operations)));
-  state.budget.readBytes(end - start);
-  state.budget.step(OPERATION_STEPS * operations.length);
+  context.budget.readBytes(end - start);
+  context.budget.step(OPERATION_STEPS * operations.length);
   const before = value.slice(start, end).padEnd(end - start, "\0");
   const bytes = bytesOf(before);
   const window = new Window(bytes, start);

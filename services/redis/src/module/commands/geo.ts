@@ -217,14 +217,14 @@ interface Found extends ScoredMember {
 const POSITION_STEPS = 4;
 
 /** The members inside a shape. Stops after `limit` members; 0: no limit. */
-function membersInside({ state }: CommandContext, set: SortedSet, shape: Shape, limit: number): Found[] {
+function membersInside({ budget }: CommandContext, set: SortedSet, shape: Shape, limit: number): Found[] {
   const found: Found[] = [];
   const { index } = set.collection;
   for (const { min, max } of scoresAround(shape)) {
     const first = index.rank(packScore(min));
     const count = index.rank(packScore(max)) - first;
     for (const { member, score } of set.slice({ first, count })) {
-      state.budget.step(POSITION_STEPS);
+      budget.step(POSITION_STEPS);
       const position = positionOf(score);
       const distance = distanceInside(shape, position);
       if (distance !== undefined) found.push({ member, score, position, distance });

@@ -272,8 +272,7 @@ export const hashCommands: CommandFamily = {
         { run: "HINCRBYFLOAT tank litres -5.0e3", reply: '"-4989.39999999999999991"' },
       ],
       run(context, [key, field, increment]) {
-        const { keys } = context;
-        const { budget } = context.state;
+        const { budget, keys } = context;
         const amount = parseExtended(budget, increment!);
         if (typeof amount === "string") throw errors.notFinite();
         const hash = keys.editCollection(key!, "hash");

@@ -193,13 +193,13 @@ function highCorrection(part: number): number {
 }
 
 /** The highest values of the registers of several keys. Missing keys are empty. */
-function merged({ keys, state }: CommandContext, names: Arguments): Sketch {
+function merged({ budget, keys }: CommandContext, names: Arguments): Sketch {
   const { registers } = emptySketch();
   let isDense = false;
   for (const name of new ByteSet(names)) {
     const value = keys.readString(name);
     if (value === undefined) continue;
-    state.budget.step(SKETCH_STEPS);
+    budget.step(SKETCH_STEPS);
     const other = unpackSketch(value);
     isDense ||= other.isDense;
     for (let index = 0; index < REGISTERS; index++)
@@ -224,9 +224,9 @@ export const hyperLogLogCommands: CommandFamily = {
         { run: "PFADD visitors bob", reply: "(integer) 0" },
         { run: "PFCOUNT visitors", reply: "(integer) 2" },
       ],
-      run({ keys, state }, [key, ...elements]) {
-        state.budget.step(SKETCH_STEPS + ELEMENT_STEPS * elements.length);
-        state.budget.hash(elements.reduce((bytes, { length }) => bytes + length, 0));
+      run({ budget, keys }, [key, ...elements]) {
+        budget.step(SKETCH_STEPS + ELEMENT_STEPS * elements.length);
+        budget.hash(elements.reduce((bytes, { length }) => bytes + length, 0));
         const entry = keys.readAs(key!, "string");
         const sketch = entry === undefined ? emptySketch() : unpackSketch(entry.body);
         let isChanged = entry === undefined;

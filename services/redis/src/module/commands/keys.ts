@@ -18,7 +18,6 @@ import {
   NULL,
   OK,
   type Reply,
-  type State,
   simple,
   syntaxError,
   TWO_KEYS,
@@ -70,10 +69,10 @@ function flushDatabase({ keys }: CommandContext, args: Arguments): Reply {
   return OK;
 }
 
-function flushAll({ keys, state }: CommandContext, args: Arguments): Reply {
+function flushAll({ databases, keys, meta }: CommandContext, args: Arguments): Reply {
   checkFlush(args);
-  const others = isTenant(state.meta.database) ? [] : [...state.meta.databases.all.keys()];
-  for (const database of others) if (!isTenant(database)) state.visit(database, () => keys.flush());
+  const others = isTenant(meta.database) ? [] : [...meta.databases.all.keys()];
+  for (const database of others) if (!isTenant(database)) databases.visit(database, () => keys.flush());
   keys.flush();
   return OK;
 }
@@ -123,13 +122,14 @@ export const keyCommands: CommandFamily = {
         { run: "COPY a b", reply: "(integer) 0" },
         { run: "COPY a b REPLACE", reply: "(integer) 1" },
       ],
-      run({ keys, state }, [source, target, ...rest]) {
-        const current = state.meta.database;
-        const { replace, database = current } = copyOptions(state, rest);
+      run(context, [source, target, ...rest]) {
+        const { keys } = context;
+        const current = context.meta.database;
+        const { replace, database = current } = copyOptions(context, rest);
         if (source === target && database === current) throw errors.sameObject();
         const entry = keys.read(source!);
         if (entry === undefined) return integer(0);
-        return state.visit(database, () => {
+        return context.databases.visit(database, () => {
           if (!replace && keys.read(target!) !== undefined) return integer(0);
           if (isLease(entry)) throw wrongType();
           keys.write(target!, keys.duplicate(entry), "copy_to");
@@ -151,16 +151,16 @@ export const keyCommands: CommandFamily = {
         { run: "GET a", reply: "(nil)" },
       ],
       run(context, [key, index]) {
-        const { keys, state } = context;
-        const database = databaseArgument(state, index!);
-        if (database === state.meta.database) throw errors.sameObject();
+        const { keys } = context;
+        const database = databaseArgument(context, index!);
+        if (database === context.meta.database) throw errors.sameObject();
         const entry = keys.read(key!);
         if (entry === undefined) return integer(0);
         if (isLease(entry)) throw wrongType();
-        if (state.visit(database, () => keys.read(key!)) !== undefined) return integer(0);
+        if (context.databases.visit(database, () => keys.read(key!)) !== undefined) return integer(0);
         checkMovable(context, key!);
         const content = keys.detach(key!, entry, "move_from");
-        state.visit(database, () => keys.write(key!, content, "move_to"));
+        context.databases.visit(database, () => keys.write(key!, content, "move_to"));
         return integer(1);
       },
     },
@@ -179,11 +179,11 @@ export const keyCommands: CommandFamily = {
         { run: "SWAPDB 0 1", reply: "OK" },
         { run: "GET a", reply: '"1"' },
       ],
-      run({ state }, indexes) {
+      run(context, indexes) {
         const invalid = indexes.findIndex((index) => !/^-?\d{1,9}$/.test(index));
         if (invalid >= 0) throw invalid === 0 ? errors.firstDatabase() : errors.secondDatabase();
-        const [one, other] = indexes.map((index) => databaseArgument(state, index)) as [number, number];
-        if (one !== other) state.swap(one, other);
+        const [one, other] = indexes.map((index) => databaseArgument(context, index)) as [number, number];
+        if (one !== other) context.databases.swap(one, other);
         return OK;
       },
     },
@@ -310,7 +310,7 @@ export const keyCommands: CommandFamily = {
         { run: "KEYS t*", reply: '1) "two"' },
       ],
       run(context, [pattern]) {
-        const matches = globOf(pattern!, context.state.budget);
+        const matches = globOf(pattern!, context.budget);
         const { keyFilter } = context;
         const found: Reply[] = [];
         let position = 0;
@@ -552,24 +552,24 @@ interface CopyOptions {
   readonly database?: number;
 }
 
-function copyOptions(state: State, args: Arguments): CopyOptions {
+function copyOptions(context: CommandContext, args: Arguments): CopyOptions {
   let options: CopyOptions = { replace: false };
   for (let at = 0; at < args.length; at++) {
     const option = word(args[at]);
     if (option === "replace") options = { ...options, replace: true };
     else if (option === "db" && at + 1 < args.length)
-      options = { ...options, database: databaseArgument(state, args[++at]!) };
+      options = { ...options, database: databaseArgument(context, args[++at]!) };
     else throw syntaxError();
   }
   return options;
 }
 
-function databaseArgument(state: State, arg: string): number {
+function databaseArgument(context: CommandContext, arg: string): number {
   const database = integerArgument(arg);
   if (database > INT_MAX || database < -INT_MAX - 1) {
     throw kernelErrors.notBetween(-INT_MAX - 1, INT_MAX);
   }
-  const selected = databaseAt(state.meta.database, database);
+  const selected = databaseAt(context.meta.database, database);
   if (selected === undefined) throw errors.databaseRange();
   return selected;
 }

@@ -59,11 +59,11 @@ export const objectCommand: CommandDefinition = {
       bulk(encodingOf(keys, entry)),
     ),
     refcount: describing("OBJECT REFCOUNT key: always 1.", () => integer(1)),
-    freq: describing("OBJECT FREQ key: how often it was used lately.", ({ state: { meta } }, { use }) => {
+    freq: describing("OBJECT FREQ key: how often it was used lately.", ({ meta }, { use }) => {
       if (useOrder(meta) !== "lfu") throw errors.frequencyNotTracked();
       return integer(logarithmic(recentUses(use, meta.time)));
     }),
-    idletime: describing("OBJECT IDLETIME key: seconds since its last use.", ({ now, state: { meta } }, { use }) => {
+    idletime: describing("OBJECT IDLETIME key: seconds since its last use.", ({ now, meta }, { use }) => {
       if (useOrder(meta) !== "lru") throw errors.idleTimeNotTracked();
       return use === undefined ? NULL : integer(Math.floor((now - use.at) / 1000));
     }),

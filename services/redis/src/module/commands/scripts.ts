@@ -19,6 +19,7 @@ import {
   NULL,
   OK,
   type Reply,
+  Scripts,
   word,
   wrongArity,
 } from "@quorate/machine";
@@ -101,9 +102,9 @@ function evaluate(context: CommandContext, source: ByteString, call: Call): Repl
  * Whether a script with these flags may add data although the state is full. Throws if the state is full and the script needs `allow-oom`
  * or `no-writes` to begin.
  */
-function checkMemory({ state }: CommandContext, flags: readonly ByteString[]): boolean {
+function checkMemory({ meta }: CommandContext, flags: readonly ByteString[]): boolean {
   const isAllowed = flags.includes("allow-oom");
-  if (state.meta.isFull !== 0 && !isAllowed && !flags.includes("no-writes")) throw kernelErrors.outOfMemory();
+  if (meta.isFull !== 0 && !isAllowed && !flags.includes("no-writes")) throw kernelErrors.outOfMemory();
   return isAllowed;
 }
 
@@ -111,7 +112,7 @@ function checkMemory({ state }: CommandContext, flags: readonly ByteString[]): b
  * Counts the time to hash a script and to compile it. A replica may have compiled it already, but all have to count the same: so
  * each script is compiled at the cost of the command that brought it.
  */
-function prepare({ state: { budget } }: CommandContext, source: ByteString, isKnown: boolean): void {
+function prepare({ budget }: CommandContext, source: ByteString, isKnown: boolean): void {
   budget.hash(source.length);
   if (!isKnown) budget.step(Math.ceil(source.length * COMPILE_STEPS));
 }
@@ -134,9 +135,9 @@ function evalCommand(name: "EVAL" | "EVAL_RO", flags: CommandDefinition["flags"]
     ],
     run(context, [source, ...args]) {
       const sha = shaOfScript(source!);
-      prepare(context, source!, context.state.scripts.read(sha) !== undefined);
+      prepare(context, source!, new Scripts(context).read(sha) !== undefined);
       const reply = evaluate(context, source!, callOf(sha, args, isReadonly));
-      context.state.scripts.remember(sha, source!);
+      new Scripts(context).remember(sha, source!);
       return reply;
     },
   };
@@ -160,7 +161,7 @@ function evalShaCommand(name: "EVALSHA" | "EVALSHA_RO", flags: CommandDefinition
     run(context, [digest, ...args]) {
       const found = word(digest);
       const call = callOf(found, args, name === "EVALSHA_RO");
-      const source = context.state.scripts.read(found);
+      const source = new Scripts(context).read(found);
       if (source === undefined) throw errors.noScript();
       return evaluate(context, source, call);
     },
@@ -198,8 +199,8 @@ interface FoundFunction {
 
 function findFunction(context: CommandContext, called: ByteString): FoundFunction | undefined {
   const name = called.toLowerCase();
-  const library = context.state.scripts.libraryOf(name);
-  const source = library && context.state.scripts.library(library);
+  const library = new Scripts(context).libraryOf(name);
+  const source = library && new Scripts(context).library(library);
   return source === undefined ? undefined : { source, flags: functionsOf(context, source).get(name)!.flags };
 }
 
@@ -235,7 +236,7 @@ const isFlushOption = (args: Arguments): boolean =>
   args.length === 0 || (args.length === 1 && ["sync", "async"].includes(word(args[0])));
 
 function runScriptCommand(context: CommandContext, [subcommand, ...args]: Arguments): Reply {
-  const { scripts } = context.state;
+  const scripts = new Scripts(context);
   switch (word(subcommand)) {
     case "load": {
       if (args.length !== 1) throw wrongArity(`script|${subcommand}`);
@@ -271,7 +272,7 @@ function loadLibrary(context: CommandContext, args: Arguments): Reply {
 function addLibrary(context: CommandContext, source: ByteString, isReplaced: boolean): ByteString {
   prepare(context, source, false);
   const name = libraryNameOf(source);
-  const { scripts } = context.state;
+  const scripts = new Scripts(context);
   if (!isReplaced && scripts.library(name) !== undefined) throw errors.libraryExists(name);
   const functions = [...functionsOf(context, source, true).keys()];
   const taken = functions.find((each) => (scripts.libraryOf(each) ?? name) !== name);
@@ -287,21 +288,21 @@ const POLICIES = ["flush", "append", "replace"];
 
 function restoreLibraries(context: CommandContext, dump: ByteString, policy: string): void {
   if (!POLICIES.includes(policy)) throw errors.restorePolicy();
-  context.state.budget.readBytes(dump.length);
+  context.budget.readBytes(dump.length);
   const reader = new DumpReader(unsealed(dump), context);
-  if (policy === "flush") context.state.scripts.removeLibraries();
+  if (policy === "flush") new Scripts(context).removeLibraries();
   while (!reader.done) {
     if (reader.take(1) !== LIBRARY) throw errors.payloadNotAFunction();
     const source = reader.string();
     const name = libraryNameOf(source);
-    if (policy !== "replace" && context.state.scripts.library(name) !== undefined)
+    if (policy !== "replace" && new Scripts(context).library(name) !== undefined)
       throw errors.restoredLibraryExists(name);
     addLibrary(context, source, true);
   }
 }
 
 function statistics(context: CommandContext): Reply {
-  const libraries = context.state.scripts.libraries();
+  const libraries = new Scripts(context).libraries();
   const functions = libraries.reduce((sum, [, source]) => sum + functionsOf(context, source).size, 0);
   const counts: Reply = {
     kind: "map",
@@ -320,7 +321,7 @@ function statistics(context: CommandContext): Reply {
 }
 
 function removeLibrary(context: CommandContext, name: ByteString): boolean {
-  const { scripts } = context.state;
+  const scripts = new Scripts(context);
   const source = scripts.library(name);
   if (source === undefined) return false;
   scripts.removeLibrary(name, [...functionsOf(context, source).keys()]);
@@ -334,10 +335,10 @@ function listLibraries(context: CommandContext, args: Arguments): Reply {
     if (word(args[at]) === "withcode" && !withCode) withCode = true;
     else if (word(args[at]) === "libraryname" && matches === undefined) {
       if (at + 1 >= args.length) throw errors.libraryPatternMissing();
-      matches = globOf(args[++at]!, context.state.budget);
+      matches = globOf(args[++at]!, context.budget);
     } else throw errors.functionListArgument(args[at]!);
   }
-  const libraries = context.state.scripts.libraries().filter(([name]) => matches?.(name) !== false);
+  const libraries = new Scripts(context).libraries().filter(([name]) => matches?.(name) !== false);
   return array(
     libraries.map(([name, source]) => {
       const functions = [...functionsOf(context, source).values()].map(
@@ -372,14 +373,14 @@ function runFunctionCommand(context: CommandContext, [subcommand, ...args]: Argu
     case "flush":
       if (args.length > 1) throw subcommandSyntaxError("FUNCTION", subcommand!);
       if (!isFlushOption(args)) throw errors.functionFlushOption();
-      context.state.scripts.removeLibraries();
+      new Scripts(context).removeLibraries();
       return OK;
     case "list":
       return listLibraries(context, args);
     case "dump":
       return bulk(
         sealed(
-          context.state.scripts
+          new Scripts(context)
             .libraries()
             .map(([, source]) => LIBRARY + dumpString(source))
             .join(""),

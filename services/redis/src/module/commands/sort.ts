@@ -132,7 +132,7 @@ function sortedElements(context: CommandContext, entry: KeyEntry, options: SortO
   const alpha = options.alpha || keepsOrder;
   const weighted = elementsOf(context, entry, { offset: 0, limit: -1, descending: false }).map((element): Weighted => {
     const text = pattern === undefined ? element : lookUp(context, pattern, element);
-    context.state.budget.readBytes(1 + element.length + (text?.length ?? 0));
+    context.budget.readBytes(1 + element.length + (text?.length ?? 0));
     return { element, weight: alpha ? text : text === undefined ? 0 : weightOf(text) };
   });
   weighted.sort(descending ? (left, right) => compareWeighted(right, left) : compareWeighted);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { DEFAULT_CONFIG, fastDigester, MemoryStore, memberOf, State } from "@quorate/machine";
-import { Digests } from "@quorate/machine/internals";
+import { DEFAULT_CONFIG, fastDigester, MemoryStore, memberOf } from "@quorate/machine";
+import { Digests, openParts } from "@quorate/machine/internals";
 import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -8,8 +8,8 @@ import { afterScore, compareScored, packScore, readScore, type ScoredMember, Sor
 
 const newSet = (): SortedSet => {
   const store = new MemoryStore();
-  const state = new State(store, new Digests(store, [fastDigester, fastDigester]), DEFAULT_CONFIG, 1e6);
-  return new SortedSet(state.keys.newCollection("zset"));
+  const { keys } = openParts(store, new Digests(store, [fastDigester, fastDigester]), DEFAULT_CONFIG, 1e6);
+  return new SortedSet(keys.newCollection("zset"));
 };
 
 /** The members in the index of scores. */

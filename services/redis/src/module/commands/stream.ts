@@ -387,14 +387,14 @@ export function entryCount(arg: ByteString): number {
 }
 
 /** The stream of a key, or undefined if the key is missing. */
-export function readStream({ keys, state }: CommandContext, key: ByteString): Stream | undefined {
+export function readStream({ budget, keys }: CommandContext, key: ByteString): Stream | undefined {
   const collection = keys.readCollection(key, "stream");
-  return collection === undefined ? undefined : new Stream(collection, state.budget);
+  return collection === undefined ? undefined : new Stream(collection, budget);
 }
 
 /** The stream of a key, or a new one if the key is missing. */
-export function editStream({ keys, state }: CommandContext, key: ByteString): Stream {
-  return new Stream(keys.editCollection(key, "stream"), state.budget);
+export function editStream({ budget, keys }: CommandContext, key: ByteString): Stream {
+  return new Stream(keys.editCollection(key, "stream"), budget);
 }
 
 export function entryReply({ id, words }: Entry): Reply {
@@ -405,14 +405,14 @@ const ENTRY_STEPS = 6;
 
 /** Up to `count` entries; 0: all. Fails as soon as they are too large for a reply. */
 export function takeEntries(
-  { config, state }: CommandContext,
+  { budget, config }: CommandContext,
   entries: Iterable<Entry>,
   count: number,
 ): readonly Entry[] {
   const taken: Entry[] = [];
   let bytes = 0;
   for (const entry of entries) {
-    state.budget.step(ENTRY_STEPS);
+    budget.step(ENTRY_STEPS);
     bytes += 3 * VALUE_BYTES;
     for (const { length } of entry.words ?? []) bytes += VALUE_BYTES + length;
     if (bytes > config.replyBytesMax) throw wouldExceed(config.replyBytesMax);

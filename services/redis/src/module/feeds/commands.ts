@@ -1,4 +1,5 @@
 // The commands of feeds.
+import type { LocatedProjection } from "@quorate/machine";
 import {
   type Arguments,
   array,
@@ -11,6 +12,7 @@ import {
   NO_KEYS,
   OK,
   type Projection,
+  projectionsWhere,
   type Reply,
   rangedInteger,
   syntaxError,
@@ -74,8 +76,8 @@ function optionsOf({ config }: CommandContext, args: Arguments): Options {
   return options;
 }
 
-const journalsOf = ({ state }: CommandContext): readonly Projection[] =>
-  state.projections.all.filter(({ module }) => module === MODULE);
+const journalsOf = ({ projections }: CommandContext): readonly Projection[] =>
+  projections.all.filter(({ module }) => module === MODULE);
 
 /** The permissions decide as if the stream were an argument. */
 function permitsStream(context: CommandContext, command: string, name: ByteString, access: KeyAccess): boolean {
@@ -93,21 +95,35 @@ function existing(context: CommandContext, command: string, name: ByteString, ac
 
 /** The feed has the permissions of the user, never those of a panel. */
 function ownership(context: CommandContext, journal: Pick<Projection, "name" | "prefixes">, refuses: boolean) {
-  const { author, state, user } = context;
+  const { author, user } = context;
   if (!mayOwn(context, permissionsOf(context, user), journal, refuses))
     throw (refuses ? errors.feedRefusalPermission : errors.feedPermission)(streamOf(journal));
-  return { owner: state.owners.of(user), payer: author, stop: "" } as const;
+  return { owner: context.owners.of(user), payer: author, stop: "" } as const;
 }
 
 /** The stream exists from the start, so that quotas count it and consumer groups can be created. */
 function start(context: CommandContext, journal: Projection): Reply {
   editStream(context, streamOf(journal)).save(context, streamOf(journal), "xadd");
-  context.state.projections.steps += reset(context, currentJournal(context, journal));
+  context.projections.steps += reset(context, currentJournal(context, journal));
   return OK;
 }
 
 function removeStream({ keys }: CommandContext, journal: Projection): void {
   if (keys.read(streamOf(journal)) !== undefined) keys.remove(streamOf(journal), "del");
+}
+
+/** In all databases. */
+export const feedsOfUser = (context: CommandContext, user: number): readonly LocatedProjection[] =>
+  projectionsWhere(context, (each) => each.module === MODULE && feedOf(each).owner.id === user);
+
+export function dropFeedsOfUser(context: CommandContext, user: number): void {
+  for (const journal of feedsOfUser(context, user))
+    context.databases.visit(journal.database, () => drop(context, journal));
+}
+
+function drop(context: CommandContext, journal: Projection): void {
+  context.projections.drop(journal);
+  removeStream(context, journal);
 }
 
 function stateOf(context: CommandContext, journal: Projection): string {
@@ -192,7 +208,7 @@ export const feedCommands: CommandFamily = {
           replacesStream: true,
         });
         const output = options.refuses ? undefined : { key: streamOf(definition), bytes: 0 };
-        return start(context, context.state.projections.create({ ...definition, output, state }));
+        return start(context, context.projections.create({ ...definition, output, state }));
       },
     },
     {
@@ -224,9 +240,7 @@ export const feedCommands: CommandFamily = {
         { run: "EXISTS quorate:feed:users", reply: "(integer) 0" },
       ],
       run(context, [name]) {
-        const journal = existing(context, "feed.drop", name!, "write");
-        context.state.projections.drop(journal);
-        removeStream(context, journal);
+        drop(context, existing(context, "feed.drop", name!, "write"));
         return OK;
       },
     },

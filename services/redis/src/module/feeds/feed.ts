@@ -70,34 +70,34 @@ export function feedOf(journal: Projection): Feed {
 }
 
 /** Each change of its state makes a new journal. */
-export const currentJournal = ({ state }: CommandContext, { id }: Projection): Projection =>
-  state.projections.all.find((each) => each.id === id)!;
+export const currentJournal = ({ projections }: CommandContext, { id }: Projection): Projection =>
+  projections.all.find((each) => each.id === id)!;
 
 export function updateFeed(context: CommandContext, journal: Projection, change: Partial<Feed>): void {
-  context.state.projections.keep(journal, packFeed({ ...feedOf(currentJournal(context, journal)), ...change }));
+  context.projections.keep(journal, packFeed({ ...feedOf(currentJournal(context, journal)), ...change }));
 }
 
 /** A Byzantine member can state any `aheadMs`. A copy must not lose keys early by it, so that mode records log time. */
-export const unixTimeOf = ({ aheadMs, state }: CommandContext, at: Millis): Millis =>
-  state.isByzantine ? at : at - aheadMs;
+export const unixTimeOf = ({ aheadMs, isByzantine }: CommandContext, at: Millis): Millis =>
+  isByzantine ? at : at - aheadMs;
 
 export const streamOf = ({ name }: Pick<Projection, "name">): ByteString => FEED_KEYS + name;
 
 /** The feed would create its stream again, and no limit refuses a command that only moves a key. */
-export function checkMovable({ state }: CommandContext, key: ByteString): void {
-  if (state.projections.all.some((each) => each.module === MODULE && streamOf(each) === key))
+export function checkMovable({ projections }: CommandContext, key: ByteString): void {
+  if (projections.all.some((each) => each.module === MODULE && streamOf(each) === key))
     throw errors.feedStreamMoved(key);
 }
 
 /** The size of the stream, without the changes of this commit. */
-export function streamSize({ state }: CommandContext, journal: Projection): { size: number; bytes: number } {
-  const entry = state.headers.get(streamOf(journal));
+export function streamSize({ headers }: CommandContext, journal: Projection): { size: number; bytes: number } {
+  const entry = headers.get(streamOf(journal));
   return entry?.type === "stream" ? entry.trees!.scores! : { size: 0, bytes: 0 };
 }
 
 /** The limit for the size of the stream. A quota or `maxmemory` can lower it for a feed that trims. */
 export function bytesMaxOf(context: CommandContext, journal: Projection): number {
-  return Math.max(1, Math.min(feedOf(journal).bytesMax, context.state.projections.roomOf(journal)));
+  return Math.max(1, Math.min(feedOf(journal).bytesMax, context.projections.roomOf(journal)));
 }
 
 /** The used share of the lower limit, with the changes of this commit. */
@@ -107,15 +107,15 @@ export function fullness(
   bytesMax: number = bytesMaxOf(context, journal),
 ): number {
   const { bytes, size } = streamSize(context, journal);
-  const notes = context.state.projections.notesOf(journal);
+  const notes = context.projections.notesOf(journal);
   const { lengthMax } = feedOf(journal);
   return Math.max((size + notes.length) / lengthMax, (bytes + (notes.at(-1)?.total ?? 0)) / bytesMax);
 }
 
 /** For a feed that refuses. Commands that add no data also leave entries, so quotas and `maxmemory` do not bound a feed by themselves. */
 export function isFull(context: CommandContext, journal: Projection): boolean {
-  const noted = context.state.projections.notesOf(journal).at(-1)?.total ?? 0;
-  return fullness(context, journal) >= 1 || noted >= spareBytes(context.state);
+  const noted = context.projections.notesOf(journal).at(-1)?.total ?? 0;
+  return fullness(context, journal) >= 1 || noted >= spareBytes(context);
 }
 
 /** A feed that refuses writes can stop other users, so its owner must be a writer of the prefix too. */
@@ -130,8 +130,8 @@ export function mayOwn(
   return permissions?.denialOf(command, [command.name, journal.prefixes[0]!, streamOf(journal)]) === undefined;
 }
 
-export const permissionsOf = ({ state }: CommandContext, user: string): Permissions | undefined =>
-  user === "" ? undefined : state.users.permissionsOf(user);
+export const permissionsOf = ({ users }: CommandContext, user: string): Permissions | undefined =>
+  user === "" ? undefined : users.permissionsOf(user);
 
 /** The permissions that were last found sufficient. A changed user has another object. */
 const permitted = new WeakMap<Feed, Permissions>();
@@ -139,7 +139,7 @@ const permitted = new WeakMap<Feed, Permissions>();
 /** Uses no steps, so its cache has no effect on the state. */
 export function isPermitted(context: CommandContext, journal: Projection): boolean {
   const feed = feedOf(journal);
-  const permissions = permissionsOf(context, context.state.owners.userOf(feed.owner));
+  const permissions = permissionsOf(context, context.owners.userOf(feed.owner));
   if (permissions === undefined || permitted.get(feed) === permissions) return true;
   if (!mayOwn(context, permissions, journal, feed.refuses)) return false;
   permitted.set(feed, permissions);

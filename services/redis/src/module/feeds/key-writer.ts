@@ -49,7 +49,7 @@ export class KeyWriter {
 
   write(command: string, args: readonly ByteString[] = []): void {
     this.#close();
-    this.steps += this.#context.state.projections.note(this.#journal, [command, this.#key, ...args]);
+    this.steps += this.#context.projections.note(this.#journal, [command, this.#key, ...args]);
   }
 
   /** Writes a value, or the elements from a position on. Returns the position at which `stepsMax` was reached; undefined at the end. */
@@ -95,7 +95,7 @@ export class KeyWriter {
     if (entry.type === "stream") {
       // XADD is the only way to create a stream without a consumer group.
       if (from === undefined && tree.size === 0) this.write("XADD", ["MAXLEN", "0", "0-1", "", ""]);
-      this.write("XSETID", [formatId(new Stream(collection, this.#context.state.budget).lastId)]);
+      this.write("XSETID", [formatId(new Stream(collection, this.#context.budget).lastId)]);
     }
     this.writeExpiry(entry);
     return undefined;
@@ -199,7 +199,7 @@ export class KeyWriter {
   }
 
   #close(): void {
-    if (this.#open !== undefined) this.steps += this.#context.state.projections.note(this.#journal, this.#open);
+    if (this.#open !== undefined) this.steps += this.#context.projections.note(this.#journal, this.#open);
     this.#open = undefined;
     this.#openBytes = 0;
   }

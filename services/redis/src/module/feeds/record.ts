@@ -54,8 +54,12 @@ const DEFERRED_KEY_BYTES = 64;
 const SHRINK_BYTES_MAX = 4 * 1024 * 1024;
 const START: Copy = { next: u48(0), part: undefined };
 
-const mark = ({ state }: CommandContext, journal: Projection, name: string, ...args: readonly ByteString[]): number =>
-  state.projections.note(journal, [name, journal.prefixes[0]!, ...args]);
+const mark = (
+  { projections }: CommandContext,
+  journal: Projection,
+  name: string,
+  ...args: readonly ByteString[]
+): number => projections.note(journal, [name, journal.prefixes[0]!, ...args]);
 
 /** Stops a feed whose owner has lost a permission. */
 function isRunning(context: CommandContext, journal: Projection): boolean {
@@ -68,7 +72,7 @@ function isRunning(context: CommandContext, journal: Projection): boolean {
 
 /** Starts the copy of the existing keys. The command copies the first ones, so the feed of a small database is ready at once. */
 export function reset(context: CommandContext, journal: Projection, copies = true): number {
-  const { budget, projections } = context.state;
+  const { budget, projections } = context;
   updateFeed(context, journal, { copy: START, deferred: NONE_DEFERRED, replacesStream: true });
   let steps = mark(context, journal, RESET);
   if (copies)
@@ -105,8 +109,7 @@ function onChange(context: CommandContext, journal: Projection, change: JournalC
   if (change === undefined) {
     // A transaction can flush many times.
     const isReset =
-      context.state.projections.notesOf(journal).at(-1)?.words[0] === RESET &&
-      feedOf(journal).copy?.next === START.next;
+      context.projections.notesOf(journal).at(-1)?.words[0] === RESET && feedOf(journal).copy?.next === START.next;
     return !isReset && isRunning(context, journal) ? reset(context, journal) : 0;
   }
   const { key, before, entry, kind } = change;
@@ -120,7 +123,7 @@ function onChange(context: CommandContext, journal: Projection, change: JournalC
     const part = writePartialChange(writer, change, recorded);
     if (part !== recorded) movePart(context, journal, key, part);
   }
-  if (isRefused && writer.steps > 0 && context.state.budget.isInCommand) throw errors.feedFull(journal.name);
+  if (isRefused && writer.steps > 0 && context.budget.isInCommand) throw errors.feedFull(journal.name);
   return writer.steps;
 }
 
@@ -135,7 +138,7 @@ function onOverflow(context: CommandContext, journal: Projection, change: Journa
     if (keys.reduce((bytes, { length }) => bytes + length + DEFERRED_KEY_BYTES, 0) > DEFERRED_BYTES_MAX)
       return reset(context, journal, false);
     updateFeed(context, journal, { deferred: { ...feed.deferred, keys } });
-    context.state.projections.schedule(journal);
+    context.projections.schedule(journal);
     // After a RESET, readers know that keys are missing.
     if (feed.copy === undefined) writer.steps += mark(context, journal, DEFER, key);
   }
@@ -225,7 +228,7 @@ function copyDeferred(context: CommandContext, journal: Projection, stepsMax: nu
  * feed that refuses counts as data, so it pauses at `maxmemory` and at the quota of bytes.
  */
 function onDue(context: CommandContext, journal: Projection, stepsMax: number): number {
-  const { allowances, meta, projections, tenants } = context.state;
+  const { allowances, meta, projections, tenants } = context;
   const { copy, deferred, payer, refuses } = feedOf(journal);
   const hasDeferred = deferred.keys.length > 0;
   if ((copy === undefined && !hasDeferred) || !isRunning(context, journal)) return 0;
@@ -243,19 +246,19 @@ function onDue(context: CommandContext, journal: Projection, stepsMax: number): 
 }
 
 function onNotes(context: CommandContext, journal: Projection, notes: readonly Note[], next: Note | undefined): void {
-  const { keys, state } = context;
+  const { keys } = context;
   const [feed, key] = [feedOf(journal), streamOf(journal)];
   if (feed.stop === "stream-changed") return;
   const entry = keys.read(key);
   const found = entry?.type === "stream" ? keys.open(entry) : undefined;
-  const lastId = found && new Stream(found, state.budget).lastId;
+  const lastId = found && new Stream(found, context.budget).lastId;
   const isOwn = lastId === LOWEST_ID || lastId === idOf(feed.time, feed.count);
   if (entry !== undefined && !isOwn && !feed.replacesStream) {
     updateFeed(context, journal, { stop: "stream-changed" });
     return;
   }
   const collection = isOwn ? found! : keys.newCollection("stream");
-  const stream = new Stream(collection, state.budget);
+  const stream = new Stream(collection, context.budget);
   const [bytesBefore, bytesMax] = [stream.bytes, bytesMaxOf(context, journal)];
   const time = Math.max(feed.time, unixTimeOf(context, context.time));
   let { count, lastReset } = feed;
@@ -272,14 +275,14 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
     if (words[0] === RESET) lastReset = `${time}-${count}`;
   }
   if (!feed.refuses) {
-    const room = Math.max(state.projections.roomOf(journal), bytesBefore - SHRINK_BYTES_MAX);
+    const room = Math.max(context.projections.roomOf(journal), bytesBefore - SHRINK_BYTES_MAX);
     // The last entry may exceed only the feed's own limit.
     stream.trimWhile(
       (length, bytes) => length > feed.lengthMax || bytes > room || (length > 1 && bytes > feed.bytesMax),
     );
   }
   stream.save(context, key, "xadd");
-  state.projections.exempt(journal, stream.bytes);
+  context.projections.exempt(journal, stream.bytes);
   updateFeed(context, journal, { time, count, lastReset, replacesStream: false });
 }
 

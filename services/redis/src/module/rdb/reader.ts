@@ -70,7 +70,7 @@ export class DumpReader extends ByteReader {
 
   /** Counts elements that the caller is about to read. */
   count(elements = 1): void {
-    this.#context.state.budget.step(elements);
+    this.#context.budget.step(elements);
   }
 
   /** A length. Up to 2^53 it is exact. */
@@ -104,7 +104,7 @@ export class DumpReader extends ByteReader {
     const compressed = this.length();
     const size = this.length();
     if (size > Math.min(valueBytesMax, EXPANSION_MAX * compressed)) throw errors.badFormat();
-    this.#context.state.budget.readBytes(size);
+    this.#context.budget.readBytes(size);
     return decompress(this.take(compressed), size);
   }
 

@@ -85,9 +85,9 @@ function groupDump(stream: Stream, group: Group): ByteString {
 /** Form 2 (Redis 7.0) added the count of all entries ever added. Form 3 (7.2) added when each consumer last received entries. */
 type Form = 1 | 2 | 3;
 
-export function readStreamDump({ keys, state }: CommandContext, reader: DumpReader, form: Form): Collection {
+export function readStreamDump({ budget, keys }: CommandContext, reader: DumpReader, form: Form): Collection {
   const collection = keys.newCollection("stream");
-  const stream = new Stream(collection, state.budget);
+  const stream = new Stream(collection, budget);
   for (let left = reader.length(); left > 0; left--) {
     const first = reader.string();
     if (first.length !== ID_BYTES) throw errors.badFormat();

@@ -122,7 +122,7 @@ export function createRedisLibrary(
       if (args.length !== 1) throw new LibraryError(errors.sha1Arguments.reply());
       const hashed = typeof text === "number" ? textOf(text) : typeof text === "string" ? text : "";
       return charged(() => {
-        running().context.state.budget.hash(hashed.length);
+        running().context.budget.hash(hashed.length);
         return sha1(hashed);
       });
     },
@@ -175,6 +175,8 @@ const SELECT: TableEntry = {
   arity: 2,
   flags: ["connection"],
   family: "connection",
+  module: "redis",
+  isBuiltIn: false,
   categories: [],
   isForTenants: true,
   rules: { categories: () => SERVER_CATEGORIES.get("select")! },
@@ -187,13 +189,13 @@ const SELECT: TableEntry = {
 
 /** For the rest of the script. */
 function select(context: CommandContext, words: readonly ByteString[]): Reply {
-  const [{ state }, [, index, ...rest]] = [context, words];
+  const [, index, ...rest] = words;
   if (index === undefined || rest.length > 0) return errors.arityInScript.reply();
   if (!context.permits(SELECT, words)) return kernelErrors.scriptNotPermitted.reply();
   if (!/^-?\d{1,10}$/.test(index)) return kernelErrors.notAnInteger.reply();
-  const database = databaseAt(state.meta.database, Number(index));
+  const database = databaseAt(context.meta.database, Number(index));
   if (database === undefined) return errors.databaseRange.reply();
-  state.select(database);
+  context.databases.select(database);
   return OK;
 }
 

@@ -63,7 +63,7 @@ const redis = createRedisLibrary(
   () => running!,
   (run) => {
     const { context } = running!;
-    context.state.budget.step(CALL_STEPS);
+    context.budget.step(CALL_STEPS);
     charge(context);
     try {
       return run();
@@ -232,7 +232,7 @@ function checkedName(name: ByteString): ByteString {
 }
 
 function run(context: CommandContext, script: Script, call: Call, globals: Record<string, LuaValue>): Reply {
-  const { database } = context.state.meta;
+  const { database } = context.meta;
   return limited(context, () => {
     running = { context, isReadonly: call.isReadonly, protocol: 2 };
     context.mayExceedMemory = call.mayExceedMemory;
@@ -250,12 +250,12 @@ function run(context: CommandContext, script: Script, call: Call, globals: Recor
       running = undefined;
       context.mayExceedMemory = false;
       // A script can select another one for itself.
-      context.state.select(database);
+      context.databases.select(database);
     }
   });
 }
 
-const limitsOf = ({ state: { budget } }: CommandContext): Limits => ({
+const limitsOf = ({ budget }: CommandContext): Limits => ({
   steps: budget.steps * STEPS_PER_STEP,
   memoryBytes: SCRIPT_MEMORY_BYTES,
   onLong: () => budget.reportLong(),
@@ -263,18 +263,18 @@ const limitsOf = ({ state: { budget } }: CommandContext): Limits => ({
 
 /** A script and the commands that it calls share the steps of one command. */
 function grant(context: CommandContext): void {
-  granted = context.state.budget.steps * STEPS_PER_STEP;
+  granted = context.budget.steps * STEPS_PER_STEP;
   engine.runtime.grant(granted);
 }
 
 const usedSteps = (): number => Math.ceil((granted - engine.runtime.steps) / STEPS_PER_STEP);
 
-function charge({ state }: CommandContext): void {
-  state.budget.step(usedSteps());
+function charge({ budget }: CommandContext): void {
+  budget.step(usedSteps());
 }
 
 function limited<Result>(context: CommandContext, run: () => Result, refusal?: () => ErrorReply): Result {
-  const { budget } = context.state;
+  const { budget } = context;
   granted = budget.steps * STEPS_PER_STEP;
   try {
     const result = run();

@@ -31,7 +31,7 @@ function scanSlice(
     return steps;
   };
   for (;;) {
-    const page = index.state.keys.scan(cursor, SCANNED_KEYS);
+    const page = index.context.keys.scan(cursor, SCANNED_KEYS);
     steps += KEY_STEPS * SCANNED_KEYS;
     for (const [key, entry] of page.keys) {
       if (entry.type !== type || !prefixes.some((prefix) => key.startsWith(prefix))) continue;
@@ -46,19 +46,18 @@ function scanSlice(
 }
 
 /** The command adds the first keys itself, so the next command finds all keys of a small database. */
-export function beginBuild({ author, state }: CommandContext, index: SearchIndex): void {
+export function beginBuild({ author, budget, projections }: CommandContext, index: SearchIndex): void {
   index.status = { ...index.status, scan: 1, builder: author + 1 };
-  scanSlice(index, Math.min(state.projections.stepsPerCommit, state.budget.steps) / 4, (key, entry) =>
+  scanSlice(index, Math.min(projections.stepsPerCommit, budget.steps) / 4, (key, entry) =>
     keyBytes(key, entry) > SMALL_KEY_BYTES ? undefined : index.update(key, entry),
   );
-  if (index.status.scan !== 0) state.projections.schedule(index.projection);
+  if (index.status.scan !== 0) projections.schedule(index.projection);
 }
 
 /** The tenant pays for new entries, and the member of the command pays for a scan. A scan pauses at `maxmemory` and at the quota of bytes. */
 export function continueWork(context: CommandContext, projection: Projection, stepsMax: number): number {
-  const { state } = context;
-  const { allowances, keys, meta, projections, tenants } = state;
-  const index = new SearchIndex(state, projection);
+  const { allowances, keys, meta, projections, tenants } = context;
+  const index = new SearchIndex(context, projection);
   const purged = index.purge();
   const [stale, { builder, scan }] = [index.staleKey, index.status];
   if (purged > 0) projections.schedule(projection);
@@ -83,8 +82,7 @@ function addWithinLimits(
   key: ByteString,
   entry: KeyEntry | undefined,
 ): number {
-  const { state } = context;
-  const { budget, meta, stepLimits, tenants } = state;
+  const { budget, meta, stepLimits, tenants } = context;
   const { stepsUsed } = budget;
   const [tenant, usage] = [tenants.at(meta.database), tenants.usageOf(meta.database)];
   const outcome = context.runTask({
@@ -93,7 +91,7 @@ function addWithinLimits(
     limit: stepLimits.ofCommand("", NO_MEMBER),
     run() {
       // After an exception, the records of the index would have counted bytes that are undone.
-      new SearchIndex(state, index.projection).update(key, entry);
+      new SearchIndex(context, index.projection).update(key, entry);
       if (tenant !== undefined) tenants.checkGrowth(tenant, usage, false);
     },
   });

@@ -5,19 +5,19 @@ import { SearchIndex } from "./search-index.ts";
 
 export const MODULE = { name: "search" } as const;
 
-export const projectionsOf = ({ state }: CommandContext): readonly Projection[] =>
-  state.projections.all.filter(({ module }) => module === MODULE.name);
+export const projectionsOf = ({ projections }: CommandContext): readonly Projection[] =>
+  projections.all.filter(({ module }) => module === MODULE.name);
 
 export function indexNamed(context: CommandContext, name: ByteString): SearchIndex | undefined {
   const all = projectionsOf(context);
-  context.state.budget.step(all.length >>> 4);
+  context.budget.step(all.length >>> 4);
   const projection = all.find((each) => each.name === name);
-  return projection && new SearchIndex(context.state, projection);
+  return projection && new SearchIndex(context, projection);
 }
 
 export const indexWithAlias = (context: CommandContext, alias: ByteString): SearchIndex | undefined =>
   projectionsOf(context)
-    .map((projection) => new SearchIndex(context.state, projection))
+    .map((projection) => new SearchIndex(context, projection))
     .find(({ aliases }) => aliases.includes(alias));
 
 export function existingIndex(context: CommandContext, name: ByteString): SearchIndex {
@@ -30,7 +30,7 @@ export function existingIndex(context: CommandContext, name: ByteString): Search
 function keyTest(context: CommandContext, command: string, index: ByteString, access: KeyAccess) {
   const entry = { ...context.find(command)!, keys: { first: 2, last: 2, step: 1 }, rules: { keys: [access] } };
   return (key: ByteString): boolean => {
-    context.state.budget.step(2);
+    context.budget.step(2);
     return context.permits(entry, [command, index, key]);
   };
 }

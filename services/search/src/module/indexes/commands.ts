@@ -38,8 +38,8 @@ function checkName({ length }: ByteString): void {
   if (length === 0 || length > NAME_BYTES_MAX) throw errors.nameLength(NAME_BYTES_MAX);
 }
 
-function countParsing({ state }: CommandContext, args: Arguments): void {
-  state.budget.step(args.reduce((steps, { length }) => steps + 8 + (length >>> 1), 0));
+function countParsing({ budget }: CommandContext, args: Arguments): void {
+  budget.step(args.reduce((steps, { length }) => steps + 8 + (length >>> 1), 0));
 }
 
 function create(context: CommandContext, args: Arguments): Reply {
@@ -51,8 +51,7 @@ function create(context: CommandContext, args: Arguments): Reply {
   checkPrefixes(context, "FT.CREATE", { name, prefixes, type });
   if ((indexNamed(context, name) ?? indexWithAlias(context, name)) !== undefined) throw errors.indexExists();
   if (projectionsOf(context).length >= INDEXES_MAX) throw errors.tooManyIndexes(INDEXES_MAX);
-  const { state } = context;
-  const index = new SearchIndex(state, state.projections.create({ module: MODULE.name, name, type, prefixes }));
+  const index = new SearchIndex(context, context.projections.create({ module: MODULE.name, name, type, prefixes }));
   index.definition = args;
   if (!flags.includes("SKIPINITIALSCAN")) beginBuild(context, index);
   return OK;
@@ -89,7 +88,7 @@ function drop(context: CommandContext, args: Arguments): Reply {
   const options = new Options(args, 1);
   const deletesKeys = !options.isDone && options.oneOf(["DD"]) === "DD";
   options.expectEnd();
-  context.state.projections.drop(index.projection);
+  context.projections.drop(index.projection);
   if (!deletesKeys) return OK;
   for (const key of index.keys()) {
     context.check(["DEL", key]);

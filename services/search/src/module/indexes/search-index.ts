@@ -12,6 +12,7 @@ import {
   afterPrefix,
   ByteMap,
   type ByteString,
+  type CommandContext,
   type KeyEntry,
   type ProjectedChange,
   type Projection,
@@ -19,7 +20,6 @@ import {
   packList,
   pagesOf,
   readU48,
-  type State,
   sized,
   Unpacker,
   u48,
@@ -58,17 +58,17 @@ const schemas = new ByteMap<Schema>();
 let cachedBytes = 0;
 
 export class SearchIndex {
-  readonly state: State;
+  readonly context: CommandContext;
   readonly projection: Projection;
   readonly lists: Lists;
   readonly #records: ProjectionRecords;
   #schema: Schema | undefined;
 
-  constructor(state: State, projection: Projection) {
-    this.state = state;
+  constructor(context: CommandContext, projection: Projection) {
+    this.context = context;
     this.projection = projection;
-    this.#records = state.projections.open(projection);
-    this.lists = new Lists(this.#records, state.budget);
+    this.#records = context.projections.open(projection);
+    this.lists = new Lists(this.#records, context.budget);
   }
 
   get definition(): Arguments {
@@ -83,7 +83,7 @@ export class SearchIndex {
   get schema(): Schema {
     if (this.#schema !== undefined) return this.#schema;
     const record = this.#records.get("d")!;
-    this.state.budget.step(DEFINITION_STEPS_PER_BYTE * record.length);
+    this.context.budget.step(DEFINITION_STEPS_PER_BYTE * record.length);
     this.#schema = schemas.get(record);
     if (this.#schema !== undefined) return this.#schema;
     if (cachedBytes + record.length > CACHED_DEFINITION_BYTES) schemas.clear();
@@ -126,7 +126,7 @@ export class SearchIndex {
     if (entry === undefined) return this.#remove(key, stepsMax);
     if (kind === "content") return this.update(key, entry);
     const before = this.#document(key);
-    if (kind === "fields") this.state.projections.schedule(this.projection);
+    if (kind === "fields") this.context.projections.schedule(this.projection);
     else if (before !== undefined) this.#setDocument(key, before, { ...before, expireAt: entry.expireAt });
     return ENTRY_STEPS;
   }
@@ -137,9 +137,9 @@ export class SearchIndex {
     let work = 0;
     const step = (count = 1): void => {
       work += count;
-      this.state.budget.step(count);
+      this.context.budget.step(count);
     };
-    const source = new Source(this.state, entry, { step });
+    const source = new Source(this.context, entry, { step });
     const entries = isTooLarge ? failure(key, "size") : entriesOf(this.schema, key, source, { step });
     const [before, { kind, length, lists }] = [this.#document(key), entries];
     const id = before?.id ?? this.status.lastId + 1;
@@ -157,7 +157,7 @@ export class SearchIndex {
     if (before.kind !== "indexed" || before.removalSteps <= stepsMax)
       return Math.max(before.removalSteps, this.#setEntries(before.id, before, undefined));
     this.#save(`x${u48(0)}${u48(before.id)}`, varint(before.length));
-    this.state.projections.schedule(this.projection);
+    this.context.projections.schedule(this.projection);
     return ENTRY_STEPS;
   }
 
@@ -174,7 +174,7 @@ export class SearchIndex {
     const record = (before && this.#records.get(`e${u48(id)}`)) ?? "";
     const old = unpackEntries(record);
     let work = ENTRY_STEPS + lists.size + old.size + (record.length >>> 7);
-    this.state.budget.step(work - ENTRY_STEPS);
+    this.context.budget.step(work - ENTRY_STEPS);
     const change = (name: ByteString, payload: ByteString | undefined): void => {
       work += ENTRY_STEPS + ((payload?.length ?? 0) >>> 7);
       this.lists.set(name, id, payload);
@@ -216,7 +216,7 @@ export class SearchIndex {
 
   /** The first key that must be read again. */
   get staleKey(): ByteString | undefined {
-    return this.#records.range({ from: "r", to: `r${u48(this.state.meta.time + 1)}`, limit: 1 })[0]?.[1];
+    return this.#records.range({ from: "r", to: `r${u48(this.context.meta.time + 1)}`, limit: 1 })[0]?.[1];
   }
 
   /**
@@ -224,7 +224,7 @@ export class SearchIndex {
    * such fields again. It returns the number of words of each expired or removed document, by id.
    */
   expired(): ReadonlyMap<number, number> {
-    const { keys, meta } = this.state;
+    const { keys, meta } = this.context;
     const future = u48(meta.time + 1);
     for (const kind of "rx")
       for (const [name] of this.#records.range({ from: kind + future, to: afterPrefix(kind), limit: 1 }))

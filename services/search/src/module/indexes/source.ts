@@ -1,5 +1,12 @@
 // The content of a hash or a document, for indexes and for results.
-import { type ByteString, type Collection, type KeyEntry, memberKey, memberOf, type State } from "@quorate/machine";
+import {
+  type ByteString,
+  type Collection,
+  type CommandContext,
+  type KeyEntry,
+  memberKey,
+  memberOf,
+} from "@quorate/machine";
 import { select } from "../json/select.ts";
 import { isContainer, type Json, parseJson, printJson } from "../json/value.ts";
 import type { Steps } from "../steps.ts";
@@ -8,23 +15,23 @@ import type { Locator } from "./schema.ts";
 const ITEM_STEPS = 2;
 
 export class Source {
-  readonly #state: State;
+  readonly #context: CommandContext;
   readonly #entry: KeyEntry;
   readonly #steps: Steps;
   readonly #hash: Collection | undefined;
   #root: Json[] | undefined;
 
-  constructor(state: State, entry: KeyEntry, steps: Steps) {
-    this.#state = state;
+  constructor(context: CommandContext, entry: KeyEntry, steps: Steps) {
+    this.#context = context;
     this.#entry = entry;
     this.#steps = steps;
-    this.#hash = entry.type === "hash" ? state.keys.open(entry) : undefined;
+    this.#hash = entry.type === "hash" ? context.keys.open(entry) : undefined;
   }
 
   /** The value of a field, or those that a path selects. */
   matches({ identifier, path }: Locator): readonly Json[] {
     if (this.#hash === undefined) {
-      this.#root ??= [parseJson(this.#state.keys.bodyOf(this.#entry), this.#steps)];
+      this.#root ??= [parseJson(this.#context.keys.bodyOf(this.#entry), this.#steps)];
       return select(this.#root[0]!, path!.segments, this.#steps).map(({ value }) => value);
     }
     const field = memberKey(identifier);
@@ -47,13 +54,13 @@ export class Source {
     if (value === undefined || typeof value === "string") return value;
     if (!isContainer(value) && typeof value !== "number")
       return value === null ? undefined : String(value === true ? 1 : value || 0);
-    return printJson(value, { steps: this.#steps, bytesMax: this.#state.config.replyBytesMax });
+    return printJson(value, { steps: this.#steps, bytesMax: this.#context.config.replyBytesMax });
   }
 
   /** The fields of a hash, or the document under the name `$`. */
   all(asList = false): (readonly [ByteString, ByteString])[] {
     if (this.#hash === undefined) {
-      const text = this.#state.keys.bodyOf(this.#entry);
+      const text = this.#context.keys.bodyOf(this.#entry);
       return [["$", asList ? `[${text}]` : text]];
     }
     return [...this.#hash.index.walk()].flatMap(([field, value]) =>
@@ -64,11 +71,11 @@ export class Source {
   /** The log time at which the next field expires; 0: none. */
   get nextFieldExpiry(): number {
     const expiries = this.#hash?.expiries;
-    return expiries?.at(expiries.countDue(this.#state.meta.time)) ?? 0;
+    return expiries?.at(expiries.countDue(this.#context.meta.time)) ?? 0;
   }
 
   #hasExpired(field: ByteString): boolean {
     const at = this.#hash!.expiries?.get(field) ?? 0;
-    return at !== 0 && at <= this.#state.meta.time;
+    return at !== 0 && at <= this.#context.meta.time;
   }
 }

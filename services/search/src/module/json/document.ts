@@ -10,8 +10,8 @@ export function pathArgument(steps: Steps, text: ByteString): Path {
   return parsePath(text);
 }
 
-export const replyText = ({ config, state }: CommandContext, value: Json, format?: Format): ByteString =>
-  printJson(value, { steps: state.budget, bytesMax: config.replyBytesMax }, format);
+export const replyText = ({ budget, config }: CommandContext, value: Json, format?: Format): ByteString =>
+  printJson(value, { steps: budget, bytesMax: config.replyBytesMax }, format);
 
 export class Document {
   readonly #context: CommandContext;
@@ -39,7 +39,7 @@ export class Document {
   }
 
   get root(): Json {
-    if (this.#root === undefined) this.#root = parseJson(this.#text, this.#context.state.budget);
+    if (this.#root === undefined) this.#root = parseJson(this.#text, this.#context.budget);
     return this.#root;
   }
 
@@ -48,7 +48,7 @@ export class Document {
   }
 
   select({ segments }: Pick<Path, "segments">): Match[] {
-    return select(this.root, segments, this.#context.state.budget);
+    return select(this.root, segments, this.#context.budget);
   }
 
   /** The missing members that a path names, as matches with the value null. Only the last segment of the path may be missing. */
@@ -70,7 +70,7 @@ export class Document {
 
   /** Removes values below the root. Returns their number, without those inside another one. */
   remove(matches: readonly Match[]): number {
-    const { budget } = this.#context.state;
+    const { budget } = this.#context;
     const removed = new Map<Container, ByteSet>();
     const isRemoved = ({ parent, key }: Match) => removed.get(parent?.value as Container)?.has(String(key)) === true;
     const distinct = matches.filter((match) => {
@@ -100,8 +100,8 @@ export class Document {
 
   /** The key keeps its expiry. */
   save(event: string): void {
-    const { config, keys, state } = this.#context;
-    const body = printJson(this.root, { steps: state.budget, bytesMax: config.valueBytesMax, isStored: true });
+    const { budget, config, keys } = this.#context;
+    const body = printJson(this.root, { steps: budget, bytesMax: config.valueBytesMax, isStored: true });
     keys.write(this.#key, { type: DOCUMENT, body, trees: undefined, expireAt: this.#expireAt }, event);
   }
 }

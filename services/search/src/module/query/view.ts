@@ -32,7 +32,7 @@ export class IndexView {
     this.index = existingIndex(context, name);
     this.schema = this.index.schema;
     this.lists = this.index.lists;
-    this.steps = context.state.budget;
+    this.steps = context.budget;
     this.#mayRead = readFilter(context, command, name);
     this.#expired = this.index.expired();
     let { indexed, length, scan } = this.index.status;
@@ -70,9 +70,9 @@ export class IndexView {
   }
 
   sourceOf(key: ByteString): Source {
-    const { state } = this.index;
+    const { context } = this.index;
     this.steps.step(KEY_STEPS);
-    return new Source(state, state.keys.read(key)!, this.steps);
+    return new Source(context, context.keys.read(key)!, this.steps);
   }
 
   /** The first value of a field in each document. Numbers and sortable fields need no look at the keys. */

@@ -1,0 +1,156 @@
+// Users: credentials and permissions. All replicas have the same users after the same commit. The servers check
+// passwords and tokens. `run/authorize.ts` checks permissions.
+//
+// Invariants: secrets are stored as hashes only, a token belongs to one user, and if there are users, at least one of
+// them can sign in and administer users.
+
+import { ByteMap } from "../base/byte-map.ts";
+import { type ByteString, utf8 } from "../base/byte-string.ts";
+import { endOf } from "../base/layout.ts";
+import { packList, Unpacker, varint } from "../base/packing.ts";
+import type { Batch } from "../store/batch.ts";
+import { Permissions } from "./permissions.ts";
+import { rulesOf, selectorOf } from "./rules.ts";
+import type { User } from "./user.ts";
+import { CLOSED, DEFAULT_USER } from "./user-rules.ts";
+
+export interface StoredUser extends User {
+  /** The revision of the users that has created this one. No later user gets it. */
+  readonly id: number;
+}
+
+export const USER_NAME: RegExp = /^[A-Za-z0-9._@-]{1,64}$/;
+
+/** No user can have this name. */
+export const DROPPED = "(dropped)";
+
+const NAMES = "an";
+const TOKENS = "at";
+const REVISION = "ar";
+const NAMES_END = endOf(NAMES);
+
+const NO_PERMISSIONS = new Permissions({ ...CLOSED, name: DROPPED, stepsMax: 0, tenant: 0 });
+
+interface Decoded {
+  readonly key: ByteString;
+  readonly record: ByteString;
+  readonly user: StoredUser;
+  readonly permissions: Permissions;
+}
+
+export class Users {
+  readonly #batch: Batch;
+  /** By name. An entry is valid while its record is the current one. */
+  readonly #decoded = new ByteMap<Decoded>();
+
+  constructor(batch: Batch) {
+    this.#batch = batch;
+  }
+
+  /** The number of changes of users so far. */
+  get revision(): number {
+    const record = this.#batch.peek(REVISION);
+    return record === undefined ? 0 : new Unpacker(record).varint();
+  }
+
+  read(name: ByteString): StoredUser | undefined {
+    const record = this.#batch.get(NAMES + name);
+    return record === undefined ? undefined : unpackUser(name, record);
+  }
+
+  /**
+   * Undefined while there are no users: all clients may do everything. To look a user up costs no steps, so a script has the same
+   * budget with every user.
+   */
+  permissionsOf(name: string): Permissions | undefined {
+    return this.#decode(name)?.permissions ?? (this.#batch.peek(REVISION) === undefined ? undefined : NO_PERMISSIONS);
+  }
+
+  get isOpenBesideOthers(): boolean {
+    const user = this.#peek(DEFAULT_USER);
+    return user?.enabled === true && user.nopass && this.list(2).length > 1;
+  }
+
+  idOf(name: string): number | undefined {
+    return this.#peek(name)?.id;
+  }
+
+  stepsMax(name: string): number {
+    return this.#peek(name)?.stepsMax ?? 0;
+  }
+
+  tenantOf(name: string): number {
+    return this.#peek(name)?.tenant ?? 0;
+  }
+
+  #peek(name: string): StoredUser | undefined {
+    return this.#decode(name)?.user;
+  }
+
+  #decode(name: string): Decoded | undefined {
+    const known = this.#decoded.get(name);
+    const key = known?.key ?? NAMES + utf8(name);
+    const record = this.#batch.peek(key);
+    if (record === undefined) return undefined;
+    if (known?.record === record) return known;
+    const user = unpackUser(name, record);
+    const decoded = { key, record, user, permissions: new Permissions(user) };
+    this.#decoded.set(name, decoded);
+    return decoded;
+  }
+
+  /** Up to `limit` users, in order of name. */
+  list(limit: number): readonly StoredUser[] {
+    const page = this.#batch.range({ from: NAMES, to: NAMES_END, limit });
+    return page.map(([key, record]) => unpackUser(key.slice(NAMES.length), record));
+  }
+
+  names(limit: number): readonly ByteString[] {
+    return this.#batch.range({ from: NAMES, to: NAMES_END, limit }).map(([key]) => key.slice(NAMES.length));
+  }
+
+  /** The user with this token hash. */
+  ownerOf(tokenHash: ByteString): ByteString | undefined {
+    return this.#batch.get(TOKENS + tokenHash);
+  }
+
+  write(user: StoredUser): void {
+    this.#forgetTokens(user.name);
+    for (const hash of user.tokens) this.#batch.put(TOKENS + hash, user.name);
+    this.#batch.put(NAMES + user.name, packUser(user));
+    this.#changed();
+  }
+
+  remove(name: ByteString): void {
+    this.#forgetTokens(name);
+    this.#batch.delete(NAMES + name);
+    this.#decoded.delete(name);
+    this.#changed();
+  }
+
+  #forgetTokens(name: ByteString): void {
+    for (const hash of this.read(name)?.tokens ?? []) this.#batch.delete(TOKENS + hash);
+  }
+
+  #changed(): void {
+    this.#batch.put(REVISION, varint(this.revision + 1));
+  }
+}
+
+function packUser(user: StoredUser): ByteString {
+  const { enabled, passwords, tokens, stepsMax, id, nopass, selectors, tenant } = user;
+  const lists = [passwords, tokens].map(packList).join("");
+  const record = varint(enabled ? 1 : 0) + lists + varint(stepsMax) + varint(id);
+  return record + varint(nopass ? 1 : 0) + varint(tenant) + selectors.map(rulesOf).map(packList).join("");
+}
+
+function unpackUser(name: ByteString, record: ByteString): StoredUser {
+  const from = new Unpacker(record);
+  const enabled = from.varint() === 1;
+  const [passwords, tokens] = [from.list(), from.list()];
+  const user = { name, enabled, passwords, tokens, stepsMax: from.varint(), id: from.varint() };
+  const [nopass, tenant] = [from.varint() === 1, from.varint()];
+  const selectors = [];
+  while (!from.done) selectors.push(selectorOf(from.list()));
+  return { ...user, nopass, tenant, selectors };
+}

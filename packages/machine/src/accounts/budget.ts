@@ -1,0 +1,512 @@
+// Meters all work, so that no legal input can stop a replica. The counts depend only on the log and the state, not on caches or
+// time: all replicas reject the same commands.
+//
+// Each unit of work has a finite meter. The commands of a commit also share a room. One command may need more than is left of it:
+// that is the commit's large command, and the room does not pay for it. A later command that needs more is postponed.
+import { ByteSet } from "../base/byte-map.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import { OverBudget } from "../base/command-error.ts";
+import { DEFAULT_CONFIG, type MachineConfig } from "../base/config.ts";
+import { errors } from "../base/errors.ts";
+import { allowGlobals } from "../base/forbidden-globals.ts";
+import type { ErrorReply } from "../base/reply.ts";
+import { POSTPONED } from "./postponed.ts";
+
+/**
+ * What a command may use although the others of its commit have used everything. Plain commands and the scripts of job
+ * queues need less: they are not postponed.
+ */
+const STEPS_MIN = 1024;
+const BYTES_MIN = 16 * 1024;
+const READ_BYTES_MIN = 128 * 1024;
+/** More steps for each byte of a command, so that clients that load data at the same time do not exceed the limit together. */
+const STEPS_PER_OWN_BYTE = 2;
+const STEPS_PER_OWN_WORD = 4;
+const OWN_STEPS_MAX = 200_000;
+/** Memory of a changed record besides its bytes, until it is in the store. */
+const RECORD_BYTES = 256;
+/** If the commands of a commit have written so many times its limit, further data is postponed: the memory would not suffice. */
+const OVERDRAFT = 2;
+/** A written record is also hashed and stored. */
+const WRITE_STEPS = 12;
+const REWRITE_STEPS = 3;
+const REWRITTEN_BYTES_PER_STEP = 512;
+/** The first small records that a command reads are not counted. The steps bound the memory of very short ones. */
+const FREE_LOADS = 1024;
+const LOADED_BYTES_MIN = 32;
+/** A loop takes a few nanoseconds for each byte. */
+const BYTES_PER_STEP = 128;
+const HASHED_BYTES_PER_STEP = 32;
+const UNPACKED_PER_STEP = 4;
+
+/** After so many steps of a command, the budget calls `onLong`. */
+const LONG_STEPS = 100_000;
+
+/** The highest limit of steps. Such a command takes about ten seconds. */
+export const STEP_LIMIT_MAX = 20_000_000;
+/** Size of the different scripts that a commit or a query may run. A replica may have to compile them all. */
+export const SCRIPT_BYTES_MAX: number = 1024 * 1024;
+/** Limits for the number of scripts that a replica keeps compiled, and for the size of their sources. */
+export const COMPILED_MAX = 1000;
+export const COMPILED_BYTES_MAX: number = 2 * SCRIPT_BYTES_MAX;
+/** For a signature that the replica checks with its native library. */
+export const SIGNATURE_STEPS = 300;
+
+/** For SHA-256 in plain JavaScript. */
+export const SHA256_BYTES_PER_STEP = 16;
+
+/** The steps that one unit of work may use. */
+export interface StepLimit {
+  readonly steps: number;
+  /** The error for work that needs more. It names the setting. */
+  exceeded(steps: number): ErrorReply;
+}
+
+/** How a unit of work relates to the room of its commit. */
+export type Grant =
+  /** A command of the log gets what is left of the room. If it needs more after the large command, it is postponed. */
+  | "share"
+  /** A stored command gets its whole limits, and the room counts it afterwards. Its caller first checks that there is room. */
+  | "whole"
+  /** A query has a room of its own. */
+  | "query"
+  /** Deadlines and hooks finish what commands have begun. They get the highest limits, and what those commands have used. */
+  | "upkeep";
+
+export interface Cost {
+  readonly steps: number;
+  readonly bytes: number;
+}
+
+const NO_COST: Cost = { steps: 0, bytes: 0 };
+const NO_WORDS: readonly ByteString[] = [];
+
+/** What the commands of a commit, or one query, have left together. */
+class Room {
+  steps: number;
+  bytes: number;
+  readBytes: number;
+  scriptBytes = SCRIPT_BYTES_MAX;
+  /** No command was large yet. */
+  mayBeLarge = true;
+  /** Including the large command. */
+  usedSteps = 0;
+  usedBytes = 0;
+  /** The sizes of the large records that were read, by key. */
+  records: Map<ByteString, number> | undefined = undefined;
+  scripts: ByteSet | undefined = undefined;
+
+  constructor({ readBytesPerCommit, stepsPerCommit, writtenBytesPerCommit }: MachineConfig) {
+    this.steps = stepsPerCommit;
+    this.bytes = writtenBytesPerCommit;
+    this.readBytes = readBytesPerCommit;
+  }
+
+  get isSpent(): boolean {
+    return !this.mayBeLarge || this.steps <= 0 || this.bytes <= 0 || this.readBytes <= 0 || this.scriptBytes < 0;
+  }
+}
+
+/** The work of the passive journals of one unit. */
+interface Passive {
+  steps: number;
+  /** The part that the limits of the unit have not counted. */
+  extraSteps: number;
+  extraBytes: number;
+  readonly byRank: Cost[];
+}
+
+/** What one unit of work may still use. */
+class Meter {
+  steps = 0;
+  bytes = 0;
+  readBytes = 0;
+  scriptBytes = 0;
+  stepsGranted = 0;
+  bytesGranted = 0;
+  readBytesGranted = 0;
+  scriptBytesGranted = 0;
+  /** The command is large if it uses more. */
+  ordinarySteps = 0;
+  ordinaryBytes = 0;
+  /** The unit has its whole limits. Otherwise it is postponed if it exceeds them. */
+  isWhole = true;
+  /** The room was spent when the unit began. */
+  isLate = false;
+  /** With fewer steps left, the unit is long. From then on 0. */
+  longAt = 0;
+  freeLoads = FREE_LOADS;
+  loaded: Set<unknown> | undefined = undefined;
+  /** Unpacked values that make no whole step yet. */
+  unpaidValues = 0;
+  passive: Passive | undefined = undefined;
+  /** Of an outermost command: what the units inside it have left together. */
+  inner: Room | undefined = undefined;
+  readonly grant: Grant;
+  readonly limit: StepLimit;
+  readonly parent: Meter | undefined;
+  room: Room;
+
+  constructor(grant: Grant, limit: StepLimit, parent: Meter | undefined, room: Room) {
+    this.grant = grant;
+    this.limit = limit;
+    this.parent = parent;
+    this.room = room;
+  }
+
+  give(steps: number, bytes: number, readBytes: number, scriptBytes: number): void {
+    this.steps = this.stepsGranted = steps;
+    this.bytes = this.bytesGranted = bytes;
+    this.readBytes = this.readBytesGranted = readBytes;
+    this.scriptBytes = this.scriptBytesGranted = scriptBytes;
+    this.longAt = Math.max(0, steps - LONG_STEPS);
+  }
+}
+
+export const UPKEEP_LIMIT: StepLimit = { steps: STEP_LIMIT_MAX, exceeded: errors.upkeepSteps.reply };
+/** For a fixed amount of work, and for the records that the kernel writes about a unit that has ended. */
+const AMPLE = 2 ** 40;
+
+export class Budget {
+  /** Called once in a unit of work that takes long. It must not use the machine. */
+  onLong: (() => void) | undefined;
+  /** The steps of all units that this process has ended. Only a difference is the same on all replicas. */
+  stepsUsed = 0;
+  /** The part of `stepsUsed` that passive journals have used. */
+  passiveSteps = 0;
+  /** The same for the bytes by which records have grown, also if that was undone. Only complete while `countsGrowth`. */
+  grownBytes = 0;
+  countsGrowth = false;
+  /** As `stepsUsed`, for the bytes of written records and of large records that were read. */
+  recordBytes = 0;
+  readonly #config: MachineConfig;
+  /** Between units. No code of a feature runs on it. */
+  readonly #idle: Meter;
+  /** Of the running unit. */
+  #unit: Meter;
+  /** `#unit`, or that of a passive journal inside it. */
+  #meter: Meter;
+
+  constructor(config: MachineConfig) {
+    this.#config = config;
+    this.#meter = this.#unit = this.#idle = new Meter("upkeep", UPKEEP_LIMIT, undefined, new Room(config));
+    this.#refillIdle();
+  }
+
+  beginCommit(): void {
+    this.#idle.room = new Room(this.#config);
+    this.#refillIdle();
+  }
+
+  #refillIdle(): void {
+    this.#idle.give(AMPLE, AMPLE, AMPLE, 0);
+    this.#idle.freeLoads = AMPLE;
+    this.#idle.longAt = 0;
+  }
+
+  /** Steps that the running work may still use. */
+  get steps(): number {
+    return this.#meter.steps;
+  }
+
+  /** Bytes of large records that the running work may still read. */
+  get readBytesLeft(): number {
+    return this.#meter.readBytes;
+  }
+
+  /** Whether the running work is a command. Its sender learns of a refusal; expiry and eviction cannot be refused. */
+  get isInCommand(): boolean {
+    return this.#unit.grant !== "upkeep";
+  }
+
+  /** Steps that the running unit has used, without its passive journals. */
+  get ownSteps(): number {
+    const { passive, steps, stepsGranted } = this.#unit;
+    return stepsGranted - steps - (passive === undefined ? 0 : passive.steps - passive.extraSteps);
+  }
+
+  /** Size of the records that the commands of this commit have written, up to what commands that are not large can write. */
+  get writtenBytes(): number {
+    return Math.min(this.#unit.room.usedBytes, OVERDRAFT * this.#config.writtenBytesPerCommit);
+  }
+
+  /** Whether the next command gets its whole limits. Otherwise it is postponed if it exceeds what it gets. */
+  get mayBeLarge(): boolean {
+    return this.#unit.room.mayBeLarge;
+  }
+
+  /** Whether the running unit has its whole limits. */
+  get isWhole(): boolean {
+    return this.#unit.isWhole;
+  }
+
+  /** Whether work that can wait for the next commit should do so. */
+  get isSpent(): boolean {
+    return this.#unit.room.isSpent;
+  }
+
+  /** Whether this commit has read as many bytes of large records as it may. */
+  get hasReadAll(): boolean {
+    return this.#unit.room.readBytes <= 0;
+  }
+
+  /** The last command was the large one of this commit. */
+  countAsLarge(): void {
+    this.#unit.room.mayBeLarge = false;
+  }
+
+  /** Counts a record that the machine has read for a command, but outside of it. */
+  readOutside(bytes: number): void {
+    this.#unit.room.readBytes -= bytes;
+  }
+
+  /** Gives a unit of work its meter, until `end`. A share has room to store `words`, unless others have taken much more than theirs. */
+  begin(grant: Grant, limit: StepLimit, words: readonly ByteString[] = NO_WORDS): void {
+    const config = this.#config;
+    const room = grant === "query" ? new Room(config) : this.#unit.room;
+    const meter = new Meter(grant, limit, this.#unit, room);
+    this.#unit = this.#meter = meter;
+    if (grant === "upkeep") {
+      const bytes = Math.max(config.recordBytesPerCommand, DEFAULT_CONFIG.recordBytesPerCommand) + room.usedBytes;
+      meter.give(limit.steps + room.usedSteps, bytes, bytes, 0);
+      return;
+    }
+    let bytes = 0;
+    for (const word of words) bytes += word.length;
+    const ownSteps = Math.min(OWN_STEPS_MAX, STEPS_PER_OWN_BYTE * bytes + STEPS_PER_OWN_WORD * words.length);
+    const ownBytes = 2 * bytes + RECORD_BYTES * words.length;
+    const isExhausted = room.bytes - ownBytes < (1 - OVERDRAFT) * config.writtenBytesPerCommit;
+    meter.ordinarySteps = Math.max(room.steps, STEPS_MIN + ownSteps);
+    meter.ordinaryBytes = Math.max(room.bytes, BYTES_MIN + (isExhausted ? 0 : ownBytes));
+    if (grant !== "share") {
+      meter.give(limit.steps, config.recordBytesPerCommand, config.readBytesPerCommit, SCRIPT_BYTES_MAX);
+      return;
+    }
+    meter.isWhole = room.mayBeLarge;
+    meter.isLate = room.isSpent;
+    meter.give(
+      meter.isWhole ? limit.steps : Math.min(limit.steps, meter.ordinarySteps),
+      meter.isWhole ? config.recordBytesPerCommand : meter.ordinaryBytes,
+      Math.max(room.readBytes, READ_BYTES_MIN),
+      Math.max(room.scriptBytes, 0),
+    );
+  }
+
+  /** Ends the running unit, and counts its work. */
+  end(): void {
+    const meter = this.#unit;
+    const { passive, room } = meter;
+    this.#unit = this.#meter = meter.parent!;
+    // Work beyond the limit was refused before it was done.
+    const steps = meter.stepsGranted - (meter.steps > 0 ? meter.steps : 0) + (passive?.extraSteps ?? 0);
+    this.stepsUsed += steps;
+    this.passiveSteps += passive?.steps ?? 0;
+    if (meter.grant === "upkeep") return;
+    const bytes = meter.bytesGranted - Math.max(0, meter.bytes) + (passive?.extraBytes ?? 0);
+    const isLarge = room.mayBeLarge && (steps > meter.ordinarySteps || bytes > meter.ordinaryBytes);
+    if (isLarge) room.mayBeLarge = false;
+    deduct(room, meter, isLarge ? NO_COST : { steps, bytes });
+    room.usedSteps += steps;
+    room.usedBytes += bytes;
+    const command = this.#outermostCommand;
+    if (command !== undefined) deduct((command.inner ??= new Room(this.#config)), meter, { steps, bytes });
+  }
+
+  get #outermostCommand(): Meter | undefined {
+    let found: Meter | undefined;
+    for (let meter = this.#unit; meter.grant !== "upkeep"; meter = meter.parent!) found = meter;
+    return found;
+  }
+
+  /**
+   * Call it before a command starts a unit with whole limits. If earlier commands have spent the room, the command is postponed. If
+   * its own earlier units have used as much, it fails.
+   */
+  checkRoom(): void {
+    const command = this.#outermostCommand;
+    if (command?.isLate === true) throw new OverBudget(POSTPONED);
+    if (command?.inner?.isSpent === true) throw new OverBudget(errors.tooMuchInnerWork.reply());
+  }
+
+  /** Runs a function that changes no record, with a meter of its own. */
+  child<T>(limit: StepLimit, run: () => T): T {
+    this.begin("whole", limit);
+    try {
+      return run();
+    } finally {
+      this.end();
+    }
+  }
+
+  /** What the passive journal of this rank has used in the running unit. */
+  usedByJournal(rank: number): Cost {
+    return this.#unit.passive?.byRank[rank] ?? NO_COST;
+  }
+
+  /**
+   * Runs a passive journal, which must not make the running unit fail. Returns undefined if it exceeds `most`; the caller then
+   * undoes it. The room and the payers count the work. If the room is too small for it, the unit is postponed. Without `most`,
+   * the work has a fixed size.
+   */
+  runPassive<T>(rank: number, most: Cost | undefined, run: () => T): T | undefined {
+    const [outer, { isWhole }] = [this.#meter, this.#unit];
+    const passive = (this.#unit.passive ??= { steps: 0, extraSteps: 0, extraBytes: 0, byRank: [] });
+    const steps = Math.min(most?.steps ?? AMPLE, isWhole ? AMPLE : outer.steps);
+    const bytes = Math.min(most?.bytes ?? AMPLE, isWhole ? AMPLE : outer.bytes);
+    const meter = (this.#meter = new Meter(outer.grant, outer.limit, outer, outer.room));
+    meter.give(steps, bytes, bytes, 0);
+    meter.freeLoads = AMPLE;
+    const longAt = (meter.longAt = outer.longAt === 0 ? 0 : Math.max(0, steps - LONG_STEPS + passive.steps));
+    try {
+      return run();
+    } catch (error) {
+      if (error instanceof OverBudget && isWhole) return undefined;
+      throw error;
+    } finally {
+      this.#meter = outer;
+      const [usedSteps, usedBytes] = [steps - Math.max(0, meter.steps), bytes - Math.max(0, meter.bytes)];
+      const before = this.usedByJournal(rank);
+      passive.byRank[rank] = { steps: before.steps + usedSteps, bytes: before.bytes + usedBytes };
+      passive.steps += usedSteps;
+      if (isWhole) {
+        passive.extraSteps += usedSteps;
+        passive.extraBytes += usedBytes;
+      } else {
+        outer.steps -= usedSteps;
+        outer.bytes -= usedBytes;
+      }
+      this.readOutside(bytes - Math.max(0, meter.readBytes));
+      if (meter.longAt !== longAt) outer.longAt = 0;
+    }
+  }
+
+  /** Runs a part of the running command, and then forgets its work. */
+  rehearse<T>(run: () => T): T {
+    const unit = this.#unit;
+    const { grownBytes, passiveSteps, recordBytes, stepsUsed } = this;
+    const command = this.#outermostCommand!;
+    const [kept, keptRoom, { inner }] = [{ ...unit }, { ...unit.room }, command];
+    unit.loaded &&= new Set(unit.loaded);
+    unit.passive &&= { ...unit.passive, byRank: [...unit.passive.byRank] };
+    unit.room.records = new Map(unit.room.records);
+    unit.room.scripts &&= new ByteSet(unit.room.scripts);
+    command.inner &&= Object.assign(new Room(this.#config), command.inner);
+    try {
+      return run();
+    } finally {
+      Object.assign(unit, kept);
+      Object.assign(unit.room, keptRoom);
+      Object.assign(this, { grownBytes, passiveSteps, recordBytes, stepsUsed });
+      command.inner = inner;
+    }
+  }
+
+  /** A step takes about half a microsecond. */
+  step(count = 1): void {
+    const meter = this.#meter;
+    meter.steps -= count;
+    if (meter.steps >= meter.longAt) return;
+    // Not `< 0`: a NaN must not lift the limit.
+    if (!(meter.steps >= 0)) throw this.stepsExceeded();
+    this.reportLong();
+  }
+
+  stepsExceeded(): OverBudget {
+    const { exceeded, steps } = this.#meter.limit;
+    return new OverBudget(exceeded(steps));
+  }
+
+  /** For code that counts its own steps for a long time before it calls `step`. */
+  reportLong(): void {
+    if (this.#meter.longAt === 0) return;
+    this.#meter.longAt = 0;
+    if (this.onLong !== undefined) allowGlobals(this.onLong);
+  }
+
+  /** For loops over the bytes of strings. */
+  readBytes(bytes: number): void {
+    this.step(Math.ceil(bytes / BYTES_PER_STEP));
+  }
+
+  /** Counts a large record as if it came from the disk. */
+  read(key: ByteString, bytes: number): void {
+    const meter = this.#meter;
+    this.recordBytes += bytes;
+    meter.readBytes -= bytes;
+    const max = this.#config.readBytesPerCommit;
+    if (meter.readBytes < 0)
+      throw new OverBudget(meter.readBytesGranted < max ? POSTPONED : errors.commandReadBytes.reply(max));
+    (meter.room.records ??= new Map()).set(key, bytes);
+  }
+
+  /** As `read`, unless this commit or query has read the record before: then it is in the cache. */
+  readOnce(key: ByteString, bytes: number): void {
+    if (this.bytesRead(key) === 0) this.read(key, bytes);
+  }
+
+  /** The size of a large record that this commit or query has read; 0 for others. */
+  bytesRead(key: ByteString): number {
+    return this.#meter.room.records?.get(key) ?? 0;
+  }
+
+  /** Counts values of a record before they are unpacked. The reply counts them too, but only if the command succeeds. */
+  unpack(values = 1): void {
+    const unpaid = this.#meter.unpaidValues + values;
+    this.#meter.unpaidValues = unpaid % UNPACKED_PER_STEP;
+    this.step(Math.floor(unpaid / UNPACKED_PER_STEP));
+  }
+
+  /** For the SHA-1 hash of a string. */
+  hash(bytes: number): void {
+    this.step(Math.ceil(bytes / HASHED_BYTES_PER_STEP));
+  }
+
+  /** Counts a script as if no replica had compiled it before this commit. */
+  useScript(source: ByteString): void {
+    const meter = this.#meter;
+    const scripts = (meter.room.scripts ??= new ByteSet());
+    if (scripts.has(source)) return;
+    if (source.length > meter.scriptBytes) {
+      const mayFitLater = meter.scriptBytesGranted < SCRIPT_BYTES_MAX && source.length <= SCRIPT_BYTES_MAX;
+      throw new OverBudget(mayFitLater ? POSTPONED : errors.commandScriptBytes.reply(SCRIPT_BYTES_MAX));
+    }
+    scripts.add(source);
+    meter.scriptBytes -= source.length;
+  }
+
+  /** `isRewrite`: the unit has written the record before. Only its last value is hashed and stored. */
+  write(bytes: number, isRewrite = false): void {
+    this.recordBytes += bytes;
+    this.#hold(bytes + RECORD_BYTES);
+    if (isRewrite) this.step(REWRITE_STEPS + Math.floor(bytes / REWRITTEN_BYTES_PER_STEP));
+    else this.step(WRITE_STEPS + Math.ceil(bytes / BYTES_PER_STEP));
+  }
+
+  /** A record that the unit has written is no longer in memory. */
+  free(bytes: number): void {
+    this.#meter.bytes += bytes + RECORD_BYTES;
+  }
+
+  /** Counts a small record that the unit reads, once: a cache, or a short part of the record, can keep it in memory. */
+  load(identity: unknown, bytes: number): void {
+    const meter = this.#meter;
+    if (--meter.freeLoads >= 0 || bytes < LOADED_BYTES_MIN) return;
+    const loaded = (meter.loaded ??= new Set());
+    if (loaded.has(identity)) return;
+    loaded.add(identity);
+    this.#hold(bytes);
+  }
+
+  #hold(bytes: number): void {
+    this.#meter.bytes -= bytes;
+    if (this.#meter.bytes < 0)
+      throw new OverBudget(errors.commandRecordBytes.reply(this.#config.recordBytesPerCommand));
+  }
+}
+
+function deduct(room: Room, meter: Meter, { steps, bytes }: Cost): void {
+  room.steps -= steps;
+  room.bytes -= bytes;
+  room.readBytes -= meter.readBytesGranted - meter.readBytes;
+  room.scriptBytes -= meter.scriptBytesGranted - meter.scriptBytes;
+}

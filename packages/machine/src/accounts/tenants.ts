@@ -1,0 +1,176 @@
+// Tenants. A tenant has one database, whose number no other tenant ever gets, and its own records of modules (records.ts).
+//
+//   y c                 number of the tenants that were created
+//   y n name            database of a tenant
+//   y d database        name and quotas
+//   y w database        bucket of its steps
+//   y j database        the same for its journals
+
+import type { Millis } from "@quorate/core";
+import { accessErrors } from "../base/access-errors.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import { DATABASES, type Database, isTenant, TENANT_DATABASE_MAX } from "../base/database-names.ts";
+import { endOf } from "../base/layout.ts";
+import { Unpacker, u48, varint } from "../base/packing.ts";
+import type { Batch } from "../store/batch.ts";
+import { afterTaking, hasTokensAt } from "./bucket.ts";
+import type { Meta } from "./meta.ts";
+import type { UsageTable } from "./usage.ts";
+
+export const QUOTAS = ["keys", "bytes", "connections", "steps"] as const;
+
+/** 0: no quota. `steps` are those of a second. `connections` count on each replica. */
+export type TenantQuotas = Readonly<Record<(typeof QUOTAS)[number], number>>;
+
+export interface Tenant extends TenantQuotas {
+  readonly name: ByteString;
+  readonly database: number;
+}
+
+export interface Usage {
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+/** Each command of a tenant copies the table of the databases in use. */
+export const TENANTS_MAX = 256;
+/** Commands that do not count as adding data, such as XREADGROUP, may exceed the quota of bytes up to this factor. */
+export const BYTES_TOLERANCE = 2;
+
+const CREATED = "yc";
+const NAMES = "yn";
+const tenantKey = (database: number): ByteString => `yd${u48(database)}`;
+const stepsKey = (database: number): ByteString => `yw${u48(database)}`;
+/** Journals have as many steps again, so that they cannot use up those of its commands. */
+const journalStepsKey = (database: number): ByteString => `yj${u48(database)}`;
+
+/** To look a tenant up costs no steps, so a command has the same budget for every user. */
+export class Tenants {
+  readonly #batch: Batch;
+  readonly #meta: Meta;
+  readonly #usage: UsageTable;
+  /** By database. An entry is valid while its record is the current one. */
+  readonly #decoded = new Map<
+    number,
+    { readonly key: ByteString; readonly record: ByteString; readonly tenant: Tenant }
+  >();
+  /** As `stepsKey`, for the reads that this replica answers without the log. */
+  readonly #readsFullAt = new Map<number, number>();
+
+  constructor(batch: Batch, meta: Meta, usage: UsageTable) {
+    this.#usage = usage;
+    this.#batch = batch;
+    this.#meta = meta;
+  }
+
+  at(database: number): Tenant | undefined {
+    if (!isTenant(database)) return undefined;
+    let known = this.#decoded.get(database);
+    const key = known?.key ?? tenantKey(database);
+    const record = this.#batch.peek(key);
+    if (record === undefined) return undefined;
+    if (known?.record !== record)
+      this.#decoded.set(database, (known = { key, record, tenant: unpack(database, record) }));
+    return known.tenant;
+  }
+
+  /** Whether commands can use the database. */
+  exists(database: number): boolean {
+    return !isTenant(database) || this.at(database) !== undefined;
+  }
+
+  named(name: ByteString): Tenant | undefined {
+    return this.at(numberIn(this.#batch.get(NAMES + name)));
+  }
+
+  /** In order of name. */
+  list(): readonly Tenant[] {
+    const page = this.#batch.range({ from: NAMES, to: endOf(NAMES), limit: TENANTS_MAX });
+    return page.map(([, record]) => this.at(numberIn(record))!);
+  }
+
+  create(name: ByteString): Tenant {
+    const created = numberIn(this.#batch.get(CREATED));
+    const database = DATABASES + created;
+    if (this.list().length >= TENANTS_MAX || database > TENANT_DATABASE_MAX)
+      throw accessErrors.tooManyTenants(TENANTS_MAX);
+    this.#batch.put(CREATED, varint(created + 1));
+    this.#batch.put(NAMES + name, varint(database));
+    return { name, database, keys: 0, bytes: 0, connections: 0, steps: 0 };
+  }
+
+  write(tenant: Tenant): void {
+    this.#batch.put(tenantKey(tenant.database), QUOTAS.map((quota) => varint(tenant[quota])).join("") + tenant.name);
+  }
+
+  remove(tenant: Tenant): void {
+    const { database, name } = tenant;
+    this.#batch.delete(NAMES + name);
+    this.#batch.delete(tenantKey(database));
+    this.#decoded.delete(database);
+    this.forgive(tenant);
+  }
+
+  usageOf(database: number): Usage {
+    const meta = this.#meta;
+    const counts: Database | undefined = database === meta.database ? meta : meta.databases.get(database);
+    const stored = this.#usage.ofTenant(database).bytes;
+    return { keys: counts?.keyCount ?? 0, bytes: (counts?.dataBytes ?? 0) + stored };
+  }
+
+  /** What a database may still take, with the tolerance above the quota of its tenant. */
+  spareBytes(database: number): number {
+    const quota = this.at(database)?.bytes ?? 0;
+    return quota === 0 ? Infinity : BYTES_TOLERANCE * quota - this.usageOf(database).bytes;
+  }
+
+  /** Throws if a command has added keys or bytes beyond a quota. A tenant above its quota can still remove data. */
+  checkGrowth(tenant: Tenant, before: Usage, addsData: boolean): void {
+    const { bytes, keys } = this.usageOf(tenant.database);
+    if (tenant.keys !== 0 && keys > Math.max(tenant.keys, before.keys)) throw accessErrors.tenantKeys(tenant.keys);
+    const bytesMax = addsData ? tenant.bytes : BYTES_TOLERANCE * tenant.bytes;
+    if (bytesMax !== 0 && bytes > Math.max(bytesMax, before.bytes)) throw accessErrors.tenantBytes(tenant.bytes);
+  }
+
+  /** The time from which the tenant has steps again. */
+  readyAt({ database, steps }: Tenant, isQuery: boolean): Millis {
+    return steps === 0 ? 0 : hasTokensAt(this.#fullAt(database, isQuery));
+  }
+
+  /** The same for the journals of the current database. */
+  get journalsReadyAt(): Millis {
+    const { database } = this.#meta;
+    if ((this.at(database)?.steps ?? 0) === 0) return 0;
+    return hasTokensAt(numberIn(this.#batch.peek(journalStepsKey(database))));
+  }
+
+  /** Counts the steps of a command afterwards, also if it was undone. `ofJournals` is a part of `used`. */
+  spend({ database, steps }: Tenant, used: number, time: Millis, isQuery: boolean, ofJournals = 0): void {
+    if (steps === 0) return;
+    const fullAt = afterTaking(this.#fullAt(database, isQuery), time, used - ofJournals, steps);
+    if (isQuery) this.#readsFullAt.set(database, fullAt);
+    else this.#batch.set(stepsKey(database), varint(fullAt));
+    if (ofJournals === 0) return;
+    const key = journalStepsKey(database);
+    this.#batch.set(key, varint(afterTaking(numberIn(this.#batch.peek(key)), time, ofJournals, steps)));
+  }
+
+  /** A new quota of steps must not inherit the debt of a lower one. */
+  forgive({ database }: Tenant): void {
+    this.#batch.delete(stepsKey(database));
+    this.#batch.delete(journalStepsKey(database));
+    this.#readsFullAt.delete(database);
+  }
+
+  #fullAt(database: number, isQuery: boolean): number {
+    return isQuery ? (this.#readsFullAt.get(database) ?? 0) : numberIn(this.#batch.peek(stepsKey(database)));
+  }
+}
+
+const numberIn = (record: ByteString | undefined): number => (record === undefined ? 0 : new Unpacker(record).varint());
+
+function unpack(database: number, record: ByteString): Tenant {
+  const from = new Unpacker(record);
+  const [keys, bytes, connections, steps] = [from.varint(), from.varint(), from.varint(), from.varint()];
+  return { database, keys, bytes, connections, steps, name: from.rest() };
+}

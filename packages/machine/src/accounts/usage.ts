@@ -1,0 +1,78 @@
+// The number and the size of the records of modules, by owner and kind. All quotas for records read this table.
+//
+//   q o owner kind     of a user or a member
+//   q n tenant kind    of the records without an owner; tenant 0 is the cluster
+//   q t tenant         of all records that count for the quota of a tenant
+
+import type { ByteString } from "../base/byte-string.ts";
+import { Unpacker, varint } from "../base/packing.ts";
+import type { Batch } from "../store/batch.ts";
+
+/** The id of a user, the result of `memberAsOwner`, or `NO_USER`. */
+export type OwnerId = number;
+
+export const NO_USER = 0;
+export const memberAsOwner = (member: number): OwnerId => -1 - member;
+
+/** For whom a record counts. */
+export interface Payer {
+  readonly owner: OwnerId;
+  /** The database of a tenant; 0: none. */
+  readonly tenant: number;
+}
+
+export interface RecordUsage {
+  readonly count: number;
+  readonly bytes: number;
+}
+
+const NOTHING: RecordUsage = { count: 0, bytes: 0 };
+
+const packOwnerId = (owner: OwnerId): ByteString => varint(owner < 0 ? -2 * owner - 1 : 2 * owner);
+
+export const packPayer = ({ owner, tenant }: Payer): ByteString => packOwnerId(owner) + varint(tenant);
+
+export function unpackPayer(from: Unpacker): Payer {
+  const number = from.varint();
+  return { owner: number % 2 === 1 ? -(number + 1) / 2 : number / 2, tenant: from.varint() };
+}
+
+const kindKey = (kind: string, { owner, tenant }: Payer): ByteString =>
+  (owner === NO_USER ? `qn${varint(tenant)}` : `qo${packOwnerId(owner)}`) + kind;
+const tenantKey = (tenant: number): ByteString => `qt${varint(tenant)}`;
+
+/** To read costs no steps. */
+export class UsageTable {
+  readonly #batch: Batch;
+
+  constructor(batch: Batch) {
+    this.#batch = batch;
+  }
+
+  ofKind(kind: string, payer: Payer): RecordUsage {
+    return this.#read(kindKey(kind, payer));
+  }
+
+  ofTenant(tenant: number): RecordUsage {
+    return this.#read(tenantKey(tenant));
+  }
+
+  add(kind: string, payer: Payer, count: number, bytes: number): void {
+    if (count === 0 && bytes === 0) return;
+    this.#add(kindKey(kind, payer), count, bytes);
+    if (payer.tenant !== 0) this.#add(tenantKey(payer.tenant), count, bytes);
+  }
+
+  #read(key: ByteString): RecordUsage {
+    const record = this.#batch.peek(key);
+    if (record === undefined) return NOTHING;
+    const from = new Unpacker(record);
+    return { count: from.varint(), bytes: from.varint() };
+  }
+
+  #add(key: ByteString, count: number, bytes: number): void {
+    const before = this.#read(key);
+    if (before.count + count === 0) this.#batch.delete(key);
+    else this.#batch.put(key, varint(before.count + count) + varint(before.bytes + bytes));
+  }
+}

@@ -1,0 +1,67 @@
+// The determinism check for modules, for development. It runs each command twice from the same state and compares
+// replies and writes. It also forbids globals that differ between replicas. A violation throws an `InvariantError` that
+// names the command, so it cannot be mistaken for an error reply. Replicas with and without the check have the same state.
+import { InvariantError } from "@quorate/core";
+import { forbidGlobals, isGuarded } from "../base/forbidden-globals.ts";
+import { packReply } from "../base/pack-reply.ts";
+import type { Reply } from "../base/reply.ts";
+import type { CommandContext, CommandDefinition, Module } from "../run/module.ts";
+import { StoreFailure } from "../store/store.ts";
+
+/** Adds the check to all commands, which then run twice. Hooks run once, without the forbidden globals. */
+export function guardModules(modules: readonly Module[]): readonly Module[] {
+  return modules.map((module) => ({
+    ...module,
+    families: module.families.map((family) => ({ ...family, commands: family.commands.map(guarded) })),
+    deadlines: (module.deadlines ?? []).map((kind) => ({
+      ...kind,
+      run: (...args) => forbidGlobals(kind.name, () => kind.run(...args)),
+    })),
+    onKeyChange: (context, change) =>
+      forbidGlobals(`onKeyChange of ${module.name}`, () => module.onKeyChange?.(context, change) ?? 0),
+    onProjectionDue: (...args) =>
+      forbidGlobals(`onProjectionDue of ${module.name}`, () => module.onProjectionDue?.(...args) ?? 0),
+    // An additional hook would change the random numbers of later hooks.
+    ...(module.endCommit && {
+      endCommit: (context) => forbidGlobals(`endCommit of ${module.name}`, () => module.endCommit?.(context)),
+    }),
+  }));
+}
+
+function guarded(command: CommandDefinition): CommandDefinition {
+  return {
+    ...command,
+    run(context, args) {
+      // The check of the outer command covers this one. Otherwise each level of nesting would double the work.
+      if (isGuarded()) return command.run(context, args);
+      const first = context.rehearse(() => outcomeOf(command, context, args));
+      const second = outcomeOf(command, context, args);
+      if (first.effects !== second.effects) {
+        throw new InvariantError(
+          `${command.name} is not deterministic: two runs from the same state had the effects ${first.effects} and ${second.effects}`,
+        );
+      }
+      if (second.error !== undefined) throw second.error;
+      return second.reply!;
+    },
+  };
+}
+
+interface Outcome {
+  /** Reply or error, and all writes. */
+  readonly effects: string;
+  readonly reply?: Reply;
+  readonly error?: unknown;
+}
+
+function outcomeOf(command: CommandDefinition, context: CommandContext, args: readonly string[]): Outcome {
+  const from = context.savepoints.save();
+  const write = (): string => context.savepoints.changesSince(from);
+  try {
+    const reply = forbidGlobals(command.name, () => command.run(context, args));
+    return { effects: `${JSON.stringify(packReply(reply))} ${write()}`, reply };
+  } catch (error) {
+    if (error instanceof InvariantError || error instanceof StoreFailure) throw error;
+    return { effects: `${String(error)} ${write()}`, error };
+  }
+}

@@ -1,0 +1,117 @@
+// The state of a module: JSON values with text keys, ordered by their UTF-8 bytes. Modules cannot access each other's
+// state. Values are stored as canonical JSON, so that equal values are equal bytes on all replicas, and reads return
+// copies.
+import { invariant } from "@quorate/core";
+import type { Records } from "../accounts/records.ts";
+import { afterPrefix, type ByteString, textOf, utf8 } from "../base/byte-string.ts";
+import { errors } from "../base/errors.ts";
+
+/** The error reply of a module's command. All changes of the command are undone. */
+export class Refusal extends Error {
+  override readonly name: string = "Refusal";
+  readonly code: string;
+
+  /** `code` is the first word of the reply, in capitals. */
+  constructor(message: string, code = "REFUSED") {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** The values that a command can return and store. */
+export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json };
+
+export interface EntriesOptions {
+  readonly prefix?: string;
+  /** Only keys after this one, in the direction of the iteration. */
+  readonly after?: string;
+  readonly reverse?: boolean;
+  /** Default: 1,000. */
+  readonly limit?: number;
+}
+
+const KEY_BYTES_MAX = 1024;
+const DEPTH_MAX = 64;
+
+export class ModuleState {
+  readonly #records: Records;
+  readonly #writable: boolean;
+
+  constructor(records: Records, writable: boolean) {
+    this.#records = records;
+    this.#writable = writable;
+  }
+
+  /** A copy of the value, or undefined if the key is missing. */
+  get<T extends Json = Json>(key: string): T | undefined {
+    const record = this.#records.get(this.#key(key));
+    return record === undefined ? undefined : (parse(record) as T);
+  }
+
+  set(key: string, value: Json): void {
+    this.#checkWritable();
+    checkDepth(value);
+    this.#records.put(this.#key(key), canonicalJson(value));
+  }
+
+  /** Removes a key. Returns false if it is missing. */
+  delete(key: string): boolean {
+    this.#checkWritable();
+    const position = this.#key(key);
+    if (this.#records.get(position) === undefined) return false;
+    this.#records.delete(position);
+    return true;
+  }
+
+  /** Keys with their values, in order. */
+  entries<T extends Json = Json>({
+    prefix = "",
+    after,
+    reverse = false,
+    limit = 1000,
+  }: EntriesOptions = {}): [string, T][] {
+    const start = utf8(prefix);
+    const cursor = after === undefined ? undefined : this.#key(after);
+    const from = cursor !== undefined && !reverse && cursor >= start ? `${cursor}\0` : start;
+    const end = afterPrefix(start);
+    const to = cursor !== undefined && reverse && (end === undefined || cursor < end) ? cursor : end;
+    return this.#records.range({ from, to, reverse, limit }).map(([key, record]) => [textOf(key)!, parse(record) as T]);
+  }
+
+  #key(key: string): ByteString {
+    const bytes = utf8(key);
+    if (bytes.length > KEY_BYTES_MAX) throw errors.stateKeyTooLong(KEY_BYTES_MAX);
+    return bytes;
+  }
+
+  #checkWritable(): void {
+    if (!this.#writable) throw errors.stateReadonly();
+  }
+}
+
+/**
+ * Rejects values that are nested too deeply. Reading them is recursive, and a stack overflow would not occur on all
+ * replicas at the same depth.
+ */
+export function checkDepth(value: Json, deeper: number = DEPTH_MAX): void {
+  if (typeof value !== "object" || value === null) return;
+  if (deeper === 0) throw errors.valueTooDeep(DEPTH_MAX);
+  for (const each of Object.values(value)) checkDepth(each, deeper - 1);
+}
+
+/** JSON with sorted object fields. */
+function canonicalJson(value: Json): ByteString {
+  const text = JSON.stringify(value, (_, each: Json) =>
+    typeof each === "object" && each !== null && !Array.isArray(each)
+      ? Object.fromEntries(Object.entries(each).sort(([left], [right]) => (left < right ? -1 : 1)))
+      : each,
+  );
+  if (text === undefined) throw errors.valueNotJson();
+  return utf8(text);
+}
+
+function parse(record: ByteString): Json {
+  const text = textOf(record);
+  invariant(text !== undefined, "a module's record is not text");
+  return JSON.parse(text) as Json;
+}

@@ -1,0 +1,173 @@
+// The errors of the kernel. If Redis has the same error, the words are Redis's, because clients may parse them.
+import { type ByteString, withoutLineBreaks } from "./byte-string.ts";
+import { type DeclaredError, type DeclaredErrors, declareErrors, OverBudget } from "./command-error.ts";
+
+const WORDS = {
+  // Arguments
+  notPositive: "ERR value is out of range, must be positive",
+  keyCountNotPositive: "ERR numkeys should be greater than 0",
+  countNotPositive: "ERR count should be greater than 0",
+  patternTooLong: "ERR a pattern may have at most {0} bytes",
+  randomBound: "ERR the bound of a random number must be an integer from 1 to 2^48",
+  notBetween: "ERR value is out of range, value must between {0} and {1}",
+  notAnInteger: "ERR value is not an integer or out of range",
+  syntax: "ERR syntax error",
+  notAFloat: "ERR value is not a valid float",
+  outOfRange: "ERR value is out of range",
+
+  // All commands
+  scriptNotPermitted: "ERR The user executing the script can't run this command or subcommand",
+  commandExpired: "REJECTED the command expired before it was applied",
+  nestedTooDeeply: "ERR commands are nested too deeply",
+  clientSignature: "NOPERM the command has no valid signature by the session's client key",
+  tooManyWords: "ERR a command may have at most {0} words",
+  stringTooLong: "ERR string exceeds maximum allowed size (proto-max-bulk-len)",
+  replyTooLarge: "ERR the reply exceeds the maximum of {0} bytes; request less data",
+  emptyCommand: "ERR empty command",
+  notHere: "ERR '{0}' cannot be run here",
+  commandDefect: "ERR '{0}' failed and was not applied",
+  notNestable: "ERR '{0}' cannot be run inside of another command",
+  invalidCommand: "ERR invalid command: {0}",
+  queryDefect: "ERR the query failed because of a defect; please report it: {0}",
+  nameTooLong: "ERR a name is too long to be stored; use a shorter one",
+  wrongType: "WRONGTYPE Operation against a key holding the wrong kind of value",
+  keyTooLong: "ERR key exceeds the maximum of {0} bytes",
+  outOfMemory: "OOM command not allowed when used memory > 'maxmemory'.",
+  notFromScript: "ERR This Redis command is not allowed from script",
+  noPermission: "NOPERM this user has no permissions to run the '{0}' command",
+  wrongArity: "ERR wrong number of arguments for '{0}' command",
+  unknownCommand: "ERR unknown command '{0}', with args beginning with: {1}",
+
+  // Budgets
+  replyWouldBeTooLarge: "ERR the reply would exceed the maximum of {0} bytes",
+  commandSteps: "ERR the command exceeds the limit of {0} steps; split it, or raise the limit with STEPS.SET",
+  userSteps: "ERR the command exceeds the limit of {0} steps for this user; split it, or raise STEPS with USER.SET",
+  upkeepSteps: "ERR the work exceeds the limit of {0} steps",
+  tooMuchInnerWork: "ERR the votes or hooks that the command runs exceed the limits of a commit; split the command",
+  skipped: "ERR an operator skipped this work, because it stopped replicas",
+  moduleSuspended:
+    "ERR the module '{0}' is suspended, because its hook has failed; an administrator must run WORK.LIST and WORK.RETRY",
+  workNotDroppable: "ERR the work {0} of the kind '{1}' is no deadline; retry it, or remove its index or feed",
+  commandReadBytes: "ERR the command exceeds the limit of {0} read bytes; split it",
+  commandRecordBytes: "ERR the command exceeds the limit of {0} bytes of records in memory; split it",
+  commandScriptBytes: "ERR the command exceeds the limit of {0} bytes of scripts; split it",
+  stepLimit: "ERR a limit of steps must be 0, or from {0} to {1}",
+  postponed: "POSTPONED the commit has no room for the command; its author submits it again",
+
+  // Large commands
+  invalidPart: "ERR a part needs an id of at most {0} bytes, and a number below a count of at most {1}",
+  tooManyParts: "OVERLOADED too many large commands at once; the command was not applied; send it again later",
+  commandTooLarge: "ERR the command is larger than {0} bytes; split it",
+  partsIncomplete: "ERR the parts of the command are incomplete; it was not applied",
+
+  // Sessions
+  foreignSession: "NOPERM the session was opened by another user",
+  noSession: "NOSESSION the session does not exist or has ended",
+  sequenceRange: "ERR a sequence number must be from 1 to 2^48 - 1",
+  outcomeTooDeep: "ERR the reply is nested too deeply; send the numbered command again to get it",
+  sessionTimeoutRange: "ERR a session's time-out must be from 1 ms to 30 days",
+  tooManySessions: "ERR the maximum of {0} sessions is reached; close one first",
+  tooManyUserSessions: "ERR a user may have {0} sessions; close one first",
+  commandResolved: "REJECTED the command was resolved and will never be applied",
+  clientKey: "ERR give the public key of a session as its 32 bytes",
+  weakKey: "ERR anyone can sign for this Ed25519 key, because it has small order; create a new key",
+  partOfUser: "NOPERM only replicas write parts; send the large command as it is",
+  administrationInScript: "ERR a script cannot run or store '{0}', because it is administrative; send it as a command",
+  replyDeferred: "WINDOW the replies of this commit are too large; retry",
+  beyondWindow: "WINDOW sequence {0} is more than {1} above the last acknowledged one",
+  sessionEnded: "NOSESSION the session does not exist or has ended; the outcome is unknown",
+  staleSequence: "STALE sequence {0} was acknowledged; its reply was removed",
+  unacknowledgedReplies: "WINDOW {0} bytes of replies are not acknowledged; acknowledge them first",
+
+  // Transactions
+  wordCountMissing: "ERR each command must be preceded by its number of words",
+  wordsMissing: "ERR a command has fewer words than stated",
+  transactionTooLong: "ERR a transaction may have at most {0} commands",
+  watchedCount: "ERR the first argument must be the number of watched keys",
+  watchedRevisionMissing: "ERR every watched key needs a revision",
+  revisionRange: "ERR a revision must be an integer from 0 to 2^48 - 1",
+  aborted: "ABORTED '{0}': {1}",
+
+  // Leases and limits
+  evictionLimit: "ERR the limit must be a number of bytes",
+  evictionPolicy: "ERR the policy must be one of {0}",
+  leaseOwner: "ERR the name of an owner has at most {0} bytes",
+  leaseDuration: "ERR a duration must be from 1 ms to 30 days",
+  permitsRange: "ERR the number of permits must be from 1 to 1024",
+  fencingToken: "ERR a fencing token must be a positive integer",
+  fenced: "FENCED token {0} does not hold '{1}'",
+  leaseQueueFull: "ERR the queue for '{0}' is full; it has {1} waiters",
+  permitsDiffer: "ERR '{0}' exists with {1} permits",
+  rateLimitRange: "ERR a limit must be from 1 to {0}",
+  rateWindowRange: "ERR a window must be from 1 ms to 366 days",
+  rateCountRange: "ERR COUNT must be from 0 to the limit",
+
+  // Timers
+  foreignTimer: "NOPERM the timer belongs to another user; use another name, or ask an administrator",
+  timerName: "ERR a timer's name must have 1 to {0} bytes",
+  tooManyTimers: "ERR a user may have {0} timers; cancel one first",
+  timerTime: "ERR a timer's time must be a Unix time in milliseconds",
+  timerDelay: "ERR a timer's delay must be from 1 ms to 100 years",
+
+  // Change log
+  revisionNotPositive: "ERR a revision must be a positive integer",
+  changeCountRange: "ERR COUNT must be from 1 to {0}",
+  compacted: "COMPACTED the first revision in the log is {0}",
+  revisionGap: "GAP the last revision is {0}",
+
+  // Users
+  lastAdministrator:
+    "ERR no user could administer users after this change; first give another user +@all and a password or token",
+  unknownUserOption: "ERR word {0} is not an option of USER.SET",
+  userOptionValue: "ERR {0} needs a value",
+  userName: "ERR a user name must have 1 to 64 letters, digits, '.', '_', '@' and '-'",
+  plainSecret: "ERR plain secrets are not allowed in the log; use HASH or TOKENHASH",
+  passwordHash: "ERR a password hash must consist of a method and parameters separated by $",
+  noSuchToken: "ERR the user has no token with this hash",
+  tooManySecrets: "ERR a user has at most {0} passwords and {1} tokens; remove some first",
+  tokenHash: "ERR a token hash must be 64 hexadecimal digits in lower case",
+  tooManyUsers: "ERR the maximum of {0} users is reached; remove one first",
+  foreignToken: "ERR the token belongs to another user; create a new one",
+
+  // Modules
+  argumentNotText: "ERR an argument is not UTF-8 text",
+  deadlineRange: "ERR a deadline is a whole number of milliseconds from 0 to {0}",
+  stateKeyTooLong: "ERR a key has at most {0} bytes",
+  stateReadonly: "ERR a command marked readonly changes nothing",
+  valueTooDeep: "ERR a value is nested at most {0} deep",
+  valueNotJson: "ERR a state holds JSON values only",
+} as const;
+
+export const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
+
+export const syntaxError: () => DeclaredError = errors.syntax;
+export const wrongType: () => DeclaredError = errors.wrongType;
+export const wrongArity = (name: string): DeclaredError => errors.wrongArity(name.toLowerCase());
+export const wouldExceed = (replyBytesMax: number): OverBudget =>
+  new OverBudget(errors.replyWouldBeTooLarge.reply(replyBytesMax));
+
+/** Servers refuse some commands early, with the words of the machine. */
+export const OUT_OF_MEMORY: ByteString = WORDS.outOfMemory;
+export const noPermission = (name: string): ByteString => errors.noPermission.reply(name.toLowerCase()).text;
+
+/** The error for an unknown command, with its first arguments. */
+export function unknownCommand([name, ...args]: readonly ByteString[]): DeclaredError {
+  let first = "";
+  for (const arg of args) {
+    if (first.length >= 128) break;
+    first += `'${untilZero(arg).slice(0, 128 - first.length)}' `;
+  }
+  return errors.unknownCommand(shown(name!.slice(0, 128)), shown(first));
+}
+
+/** Bytes of an argument in an error. To replace millions of line breaks would take seconds. */
+const SHOWN_BYTES_MAX = 4096;
+
+/** An argument as Redis prints it in an error: up to its first zero byte, and without line breaks. */
+export const shown = (arg: ByteString): ByteString => withoutLineBreaks(untilZero(arg.slice(0, SHOWN_BYTES_MAX)));
+
+/** The text before the first zero byte. Redis parses cursors and prints errors as C strings. */
+export function untilZero(arg: ByteString): ByteString {
+  const end = arg.indexOf("\0");
+  return end < 0 ? arg : arg.slice(0, end);
+}

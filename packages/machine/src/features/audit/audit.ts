@@ -1,0 +1,221 @@
+// Records administration, changes of members and changes of chosen keys. docs/audit.md specifies the entries.
+//
+// The entry of a change is written with that change, so both are undone together. A refusal outlives its command: it waits in
+// memory for the end of the commit.
+
+import { type MemberNumber, toHex } from "@quorate/core";
+import type { Records } from "../../accounts/records.ts";
+import { type ByteString, utf8 } from "../../base/byte-string.ts";
+import type { Arguments } from "../../base/command.ts";
+import { databasePrefix } from "../../base/database-names.ts";
+import { VERBATIM } from "../../base/error-words.ts";
+import { sized, Unpacker, varint } from "../../base/packing.ts";
+import type { ErrorReply } from "../../base/reply.ts";
+import type { Roster } from "../../cluster/members.ts";
+import { presentObservers } from "../../cluster/members.ts";
+import type { CommandContext, TableEntry, Watcher } from "../../run/module.ts";
+import type { Via } from "../../run/task.ts";
+import { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./attempts.ts";
+import { isAdministration, isOfReplicas, isRecorded, shownArguments } from "./audited-commands.ts";
+import { type AuditRule, compileRules, type KeyTest, packRules, RULES_KEY, unpackRules } from "./rules.ts";
+import { shownWord, shownWords } from "./shown-words.ts";
+import { AUDIT, append } from "./trails.ts";
+
+interface Cause {
+  readonly user: string;
+  readonly member: string;
+  readonly via: Via;
+  /** The panel that has lent its permissions. */
+  readonly panel?: string;
+}
+
+interface CompiledRules {
+  readonly record: ByteString;
+  readonly test: KeyTest;
+  /** Counts no steps: a command that has failed may have none left. */
+  readonly freeTest: KeyTest;
+}
+
+const CLUSTER: Cause = { user: "", member: "", via: "cluster" };
+/** The window of time, and the number of refusals in it by member, and by member and user. */
+const REFUSALS_KEY = "q";
+/** Without the guard, a Byzantine member can invent users. */
+const REFUSALS_OF_MEMBER_MAX = 10 * REFUSALS_MAX;
+/** The ids of the errors for a missing permission. In scripts, Redis gives them the code `ERR`. */
+const DENIAL = /^NOPERM |NotPermitted$/;
+/** These events of the change log name no key. */
+const OTHER_EVENTS = /^(?:timer|vote_)/;
+/** A command can be the first to notice them, but does not cause them. */
+const EXPIRIES: ReadonlySet<string> = new Set(["expired", "hexpired"]);
+const FLUSHES: ReadonlySet<string> = new Set(["flushall", "flushdb"]);
+
+export class Audit implements Watcher {
+  readonly #context: CommandContext;
+  readonly #records: Records;
+  /** Valid while its record is the current one. */
+  #compiled: CompiledRules | undefined;
+  /** After the last commit. */
+  #roster: Roster;
+  #refusals: object[] = [];
+  /** Defined from the first refusal of a commit on. */
+  #counts: Map<ByteString, number> | undefined;
+
+  constructor(context: CommandContext) {
+    this.#context = context;
+    this.#records = context.records(AUDIT);
+    this.#roster = context.members.roster;
+    if (this.rules.length > 0) this.#observeKeys();
+  }
+
+  get rules(): readonly AuditRule[] {
+    return unpackRules(this.#records.peek(RULES_KEY));
+  }
+
+  setRules(rules: readonly AuditRule[]): void {
+    if (rules.length === 0) this.#records.delete(RULES_KEY);
+    else this.#records.put(RULES_KEY, packRules(rules));
+    this.#observeKeys();
+  }
+
+  succeeded(command: TableEntry, words: Arguments): void {
+    if (!isRecorded(command, this.#context)) return;
+    const { database } = this.#context.meta;
+    append(
+      this.#context,
+      "admin",
+      this.#fields(this.#cause, database, command.name, shownArguments(command, words), "ok"),
+    );
+  }
+
+  /** Any error of administration counts, but only a missing permission for other commands. */
+  failed(command: TableEntry | undefined, words: Arguments, database: number, reply: ErrorReply): void {
+    const isDenied = DENIAL.test(reply.id ?? "");
+    if (command === undefined || !(isDenied || isAdministration(command))) return;
+    if (isOfReplicas(command) && this.#context.user === "") return;
+    const test = this.#compile()?.freeTest;
+    const attempt = isDenied
+      ? attemptIn(this.#context.commands, words, test && ((key) => test(database, key)))
+      : attemptOf(command, words);
+    // The arguments of an error can be secrets, and its words can differ between versions.
+    const outcome = reply.id === undefined || reply.id === VERBATIM ? "ERR" : reply.id;
+    if (attempt !== undefined) this.#noteRefusal(this.#cause, database, attempt, outcome);
+  }
+
+  /** The author of the running command says that its server has refused the attempt. */
+  noteReport(user: ByteString, database: number, attempt: Attempt): void {
+    this.#noteRefusal({ ...this.#cause, user: shownWord(user), via: "server" }, database, attempt, "NOPERM");
+  }
+
+  rehearse<T>(run: () => T): T {
+    const [refusals, counts] = [this.#refusals.length, this.#counts && new Map(this.#counts)];
+    try {
+      return run();
+    } finally {
+      this.#refusals.length = refusals;
+      this.#counts = counts;
+    }
+  }
+
+  endCommit(): void {
+    const context = this.#context;
+    if (context.log.observer !== undefined && this.#compile() === undefined) context.log.observer = undefined;
+    if (this.#counts !== undefined) this.#writeRefusals(this.#counts);
+    const { roster } = context.members;
+    if (roster === this.#roster) return;
+    const [before, after] = [describe(this.#roster), describe(roster)];
+    this.#roster = roster;
+    const changes = [
+      ...before.filter((line) => !after.includes(line)).map((line) => `- ${line}`),
+      ...after.filter((line) => !before.includes(line)).map((line) => `+ ${line}`),
+    ];
+    if (changes.length > 0) append(context, "admin", this.#fields(CLUSTER, 0, "MEMBERS", changes.map(utf8), "ok"));
+  }
+
+  /** Undefined without rules. */
+  #compile(): CompiledRules | undefined {
+    const { budget } = this.#context;
+    const record = this.#records.peek(RULES_KEY);
+    if (record === undefined) return undefined;
+    if (this.#compiled?.record !== record)
+      this.#compiled = { record, test: compileRules(this.rules, budget), freeTest: compileRules(this.rules) };
+    return this.#compiled;
+  }
+
+  /** Without rules, the observer has no effect. So no undo has to remove it. */
+  #observeKeys(): void {
+    this.#context.log.observer ??= (event, name) => this.#recordChange(event, name);
+  }
+
+  #recordChange(event: string, name: ByteString): void {
+    const test = this.#compile()?.test;
+    if (test === undefined || OTHER_EVENTS.test(event)) return;
+    const { budget, meta } = this.#context;
+    const key = FLUSHES.has(event) || event === "swapdb" ? undefined : name.slice(databasePrefix(meta.database).length);
+    if (event !== "swapdb" && !test(meta.database, key)) return;
+    const cause = budget.isInCommand && !EXPIRIES.has(event) ? this.#cause : CLUSTER;
+    append(this.#context, "keys", this.#fields(cause, meta.database, event, key === undefined ? [] : [key], "ok"));
+  }
+
+  get #cause(): Cause {
+    const { author, authority, user, via } = this.#context;
+    const cause = { user: shownWord(utf8(user)), member: this.#nameOf(author), via };
+    return authority.kind === "panel" ? { ...cause, panel: shownWord(authority.panel) } : cause;
+  }
+
+  /** A member that this commit removes is only in the earlier roster. */
+  #nameOf(author: MemberNumber): string {
+    return this.#roster.members.find(({ number }) => number === author)?.name ?? "";
+  }
+
+  #fields(cause: Cause, database: number, command: string, args: Arguments, outcome: string): object {
+    const { aheadMs, index, time } = this.#context;
+    // The author of a block states the distance, so a Byzantine member could give an entry any time.
+    const shownTime = this.#context.isByzantine ? time : time - aheadMs;
+    return { time: shownTime, commit: index, ...cause, database, command, args: shownWords(args), outcome };
+  }
+
+  #noteRefusal(cause: Cause, database: number, [command, subject]: Attempt, outcome: string): void {
+    const counts = (this.#counts ??= this.#readCounts());
+    const [member, user] = [utf8(cause.member), utf8(`${cause.member} ${cause.user}`)];
+    const [ofMember = 0, ofUser = 0] = [counts.get(member), counts.get(user)];
+    if (ofMember >= REFUSALS_OF_MEMBER_MAX || ofUser >= REFUSALS_MAX) return;
+    counts.set(member, ofMember + 1).set(user, ofUser + 1);
+    this.#refusals.push(this.#fields(cause, database, command, subject === undefined ? [] : [subject], outcome));
+  }
+
+  get #window(): number {
+    return Math.floor(this.#context.meta.time / REFUSAL_WINDOW_MS);
+  }
+
+  #readCounts(): Map<ByteString, number> {
+    const counts = new Map<ByteString, number>();
+    const from = new Unpacker(this.#records.peek(REFUSALS_KEY) ?? varint(0));
+    if (from.varint() === this.#window) while (!from.done) counts.set(from.sized(), from.varint());
+    return counts;
+  }
+
+  #writeRefusals(counts: ReadonlyMap<ByteString, number>): void {
+    this.#counts = undefined;
+    if (this.#refusals.length === 0) return;
+    const packed = [...counts].map(([name, count]) => sized(name) + varint(count));
+    this.#records.put(REFUSALS_KEY, varint(this.#window) + packed.join(""));
+    for (const fields of this.#refusals.splice(0)) append(this.#context, "refused", fields);
+  }
+}
+
+/** One line for each fact of a roster that an auditor needs. */
+function describe(roster: Roster): readonly string[] {
+  const { fault, learners, members } = roster;
+  return [
+    `faults crash ${fault.crash} byzantine ${fault.byzantine}`,
+    ...members.map(({ name, publicKey, stake }) => `member ${name} stake ${stake} key ${toHex(publicKey)}`),
+    ...learners.map(
+      ({ name, publicKey, spareAfterMs }) =>
+        `${spareAfterMs > 0 ? "spare" : "learner"} ${name} key ${toHex(publicKey)}`,
+    ),
+    ...presentObservers(roster).map(({ name, publicKey }) => `observer ${name} key ${toHex(publicKey)}`),
+  ];
+}
+
+/** For the commands of a commit. */
+export const auditOf = (context: CommandContext): Audit => context.watcherOf(AUDIT.name) as Audit;

@@ -1,0 +1,42 @@
+// The commands that the audit log records when they succeed, and the words of them that it hides.
+
+import type { Arguments } from "../../base/command.ts";
+import type { CommandContext, CommandDefinition, TableEntry } from "../../run/module.ts";
+import { userChanges } from "../users/commands.ts";
+
+/** Servers report with this command what they have refused. */
+export const REPORT_REFUSAL = "AUDIT.REFUSED";
+
+/** Replicas write these all the time, and a Byzantine one could fill the trail. An entry `MEMBERS` shows their effect. */
+const OF_REPLICAS: ReadonlySet<string> = new Set(["EVICTION.TOUCH", "MEMBER.JOIN", "PART", REPORT_REFUSAL]);
+const SECRET_OPTIONS: ReadonlySet<string> = new Set(["password", "hash", "token", "tokenhash", "revoke"]);
+const HIDDEN = "(hidden)";
+
+export const isAdministration = ({ flags }: CommandDefinition): boolean =>
+  flags.includes("admin") && flags.includes("write");
+
+export const isOfReplicas = ({ flags, name }: CommandDefinition): boolean =>
+  flags.includes("overtakes") || OF_REPLICAS.has(name);
+
+/** The arguments of a command of the kernel that has succeeded. So each word is what its position says. */
+function withoutSecrets(name: string, args: Arguments): Arguments {
+  if (name === "MEMBER.INVITE") return args.with(1, HIDDEN);
+  if (name === "USER.RULES") return args.map((arg) => (/^[#!]/.test(arg) ? HIDDEN : arg));
+  if (name !== "USER.SET") return args;
+  const changes = userChanges([name, ...args]);
+  const secrets = new Set(
+    changes.flatMap((change) => ("at" in change && SECRET_OPTIONS.has(change.kind) ? change.at : [])),
+  );
+  return args.map((arg, at) => (secrets.has(at) ? HIDDEN : arg));
+}
+
+/** A panel with permissions changes its voters by its own vote, so that counts as administration too. */
+export function isRecorded(command: TableEntry, context: CommandContext): boolean {
+  if (isAdministration(command)) return !isOfReplicas(command);
+  if (command.family !== "panel" || !command.flags.includes("write")) return false;
+  return context.authority.kind === "panel" && context.authority.rules.length > 0;
+}
+
+/** The arguments of a service can be values. */
+export const shownArguments = ({ isBuiltIn, name }: TableEntry, words: Arguments): Arguments =>
+  isBuiltIn ? withoutSecrets(name, words.slice(1)) : [];

@@ -1,0 +1,81 @@
+// The three hash chains of the audit log. Each keeps its newest entries, so that entries of one kind never displace another kind.
+//
+//   t trail            the first and the last number, the weight of these entries, and the hash before the first one
+//   e trail number     the hash after the entry, and the entry
+
+import { sha256 } from "@noble/hashes/sha2.js";
+import { CHAIN_HASH_BYTES } from "@quorate/core";
+import { type ByteString, byteString, bytesOf, utf8 } from "../../base/byte-string.ts";
+import { Unpacker, u48, varint } from "../../base/packing.ts";
+import type { CommandContext, RecordKind } from "../../run/module.ts";
+
+export const AUDIT: RecordKind = { name: "audit" };
+
+export const TRAILS = ["admin", "keys", "refused"] as const;
+export type Trail = (typeof TRAILS)[number];
+
+/** A short entry counts so much. So a new entry displaces only a few old ones. */
+const WEIGHT_MIN = 256;
+const APPEND_STEPS = 30;
+/** To escape, encode and hash the text. */
+const BYTES_PER_STEP = 4;
+
+/** A trail without entries has `first` 1 and `last` 0. */
+export interface Bounds {
+  readonly first: number;
+  readonly last: number;
+  readonly weight: number;
+  /** The hash after the entry `first - 1`. */
+  readonly base: ByteString;
+}
+
+const boundsKey = (trail: Trail): ByteString => `t${trail[0]}`;
+const entryKey = (trail: Trail, number: number): ByteString => `e${trail[0]}${u48(number)}`;
+const weightOf = (record: ByteString): number => Math.max(WEIGHT_MIN, record.length);
+
+export function boundsOf(context: CommandContext, trail: Trail): Bounds {
+  const record = context.records(AUDIT).peek(boundsKey(trail));
+  if (record === undefined) return { first: 1, last: 0, weight: 0, base: "\0".repeat(CHAIN_HASH_BYTES) };
+  const from = new Unpacker(record);
+  return { first: from.varint(), last: from.varint(), weight: from.varint(), base: from.rest() };
+}
+
+/** The hash after the last entry. */
+export function headOf(context: CommandContext, trail: Trail, { base, last }: Bounds): ByteString {
+  return last === 0 ? base : context.records(AUDIT).peek(entryKey(trail, last))!.slice(0, CHAIN_HASH_BYTES);
+}
+
+/** The entry must be within the bounds. */
+export function readEntry(context: CommandContext, trail: Trail, number: number): ByteString {
+  return context.records(AUDIT).get(entryKey(trail, number))!.slice(CHAIN_HASH_BYTES);
+}
+
+/** Adds an entry with these fields, as JSON. */
+export function append(context: CommandContext, trail: Trail, fields: object): void {
+  const { budget, config } = context;
+  const records = context.records(AUDIT);
+  const bounds = boundsOf(context, trail);
+  const last = bounds.last + 1;
+  const entry = utf8(JSON.stringify({ trail, number: last, ...fields }));
+  budget.step(APPEND_STEPS + Math.ceil(entry.length / BYTES_PER_STEP));
+  const record = byteString(sha256(bytesOf(headOf(context, trail, bounds) + entry))) + entry;
+  records.put(entryKey(trail, last), record);
+  let { base, first, weight } = bounds;
+  for (weight += weightOf(record); weight > config.auditTrailBytesMax && first < last; first++) {
+    const oldest = records.peek(entryKey(trail, first))!;
+    weight -= weightOf(oldest);
+    base = oldest.slice(0, CHAIN_HASH_BYTES);
+    records.delete(entryKey(trail, first));
+  }
+  records.put(boundsKey(trail), varint(first) + varint(last) + varint(weight) + base);
+}
+
+export type AuditCensus = Readonly<Record<Trail, Pick<Bounds, "first" | "last">>>;
+
+export function auditCensus(context: CommandContext): AuditCensus {
+  const [admin, keys, refused] = TRAILS.map((trail) => {
+    const { first, last } = boundsOf(context, trail);
+    return { first, last };
+  });
+  return { admin: admin!, keys: keys!, refused: refused! };
+}

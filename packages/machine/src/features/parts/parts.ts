@@ -1,0 +1,66 @@
+// Parts of commands that are larger than a block. The replica that took such a command writes its parts to the log one after
+// the other; the machine keeps them until it has all, and then runs the command.
+//
+// The parts of a command that is never completed are removed after a while.
+
+import type { Deadline } from "../../accounts/deadlines.ts";
+import type { OwnerId } from "../../accounts/usage.ts";
+import type { ByteString } from "../../base/byte-string.ts";
+import { afterPrefix } from "../../base/byte-string.ts";
+import { readU48, sized, u48 } from "../../base/packing.ts";
+import type { CommandContext, DeadlineKind, RecordKind } from "../../run/module.ts";
+import type { Entry } from "../../store/store.ts";
+
+/** By id: when the parts expire. By id and number: a part. */
+export const PARTS: RecordKind = { name: "parts.part", hasOwners: true };
+
+export interface Part {
+  /** Unique to the command. */
+  readonly id: ByteString;
+  /** From 0, and below `PARTS_MAX`. */
+  readonly number: number;
+  readonly bytes: ByteString;
+  /** Whose space it uses. `NO_USER`: that of all members. */
+  readonly owner: OwnerId;
+}
+
+const KEPT_MS = 60_000;
+/** Parts of one command. */
+export const PARTS_MAX = 4096;
+export const PART_ID_BYTES_MAX = 64;
+
+/** Returns false if there is no space for it. The first part that arrives sets the deadline, also if it is not part 0. */
+export function addPart(context: CommandContext, { id, number, bytes, owner }: Part): boolean {
+  const records = context.records(PARTS);
+  const [prefix, key] = [sized(id), sized(id) + u48(number)];
+  const growth = bytes.length - (records.get(key)?.length ?? 0);
+  if (records.usageOf(owner).bytes + growth > context.config.partBytesMax) return false;
+  if (records.get(prefix) === undefined) {
+    const at = context.time + KEPT_MS;
+    records.put(prefix, u48(at), owner);
+    records.setDeadline(partEnds.name, id, at);
+  }
+  records.put(key, bytes, owner);
+  return true;
+}
+
+/** All parts of a command in order. They are removed. Undefined unless they have the numbers from 0 to `count` - 1. */
+export function takeParts(context: CommandContext, id: ByteString, count: number): ByteString | undefined {
+  const parts = removeParts(context, id);
+  if (parts.length !== count || parts.at(-1)?.[0] !== sized(id) + u48(count - 1)) return undefined;
+  return parts.map(([, bytes]) => bytes).join("");
+}
+
+/** Removes the parts of a command and their deadline. Returns the records of the parts. */
+function removeParts(context: CommandContext, id: ByteString): readonly Entry[] {
+  const [records, prefix] = [context.records(PARTS), sized(id)];
+  const [head, ...parts] = records.range({ from: prefix, to: afterPrefix(prefix), limit: PARTS_MAX + 1 });
+  if (head === undefined) return [];
+  records.clearDeadline(partEnds.name, id, readU48(head[1], 0));
+  for (const [key] of [head, ...parts]) records.delete(key);
+  return parts;
+}
+
+const expire = (context: CommandContext, { id }: Deadline): void => void removeParts(context, id);
+
+export const partEnds: DeadlineKind = { name: "parts.end", run: expire, discard: expire };

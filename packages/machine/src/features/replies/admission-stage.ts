@@ -1,0 +1,20 @@
+// Runs a command of a block only if the author may speak for its user. A signed command counts once.
+
+import type { Runner } from "../../run/runner.ts";
+import type { Stage } from "../../run/work.ts";
+import { admit, recordUse } from "./admission.ts";
+
+export const admission: Stage<Runner> = (work, context, next) => {
+  const { command, logged } = work;
+  if (logged === undefined || !(context.isByzantine || logged.command.clientSignature !== undefined)) return next(work);
+  // A command that came in parts is never one that replicas write for themselves.
+  const isDirect = work.grant === "share" && command!.stated === 0;
+  const verdict = admit(context, work.author, logged.command, isDirect ? command!.entry : undefined);
+  if (typeof verdict !== "string") return { kind: "done", reply: verdict };
+  if (verdict === "unsigned") return next(work);
+  // The author states the timestamp. It must not prolong the deadlines that the user has signed.
+  const start = Math.max(context.time, Math.min(work.start, logged.command.notAfter));
+  const outcome = next(context.become({ ...work, start, now: start, logged: { ...logged, isSignedByUser: true } }));
+  if (outcome.kind !== "postponed") recordUse(context, logged.command, outcome.reply);
+  return outcome;
+};

@@ -1,0 +1,244 @@
+// Session commands. Numbered commands of a session are applied at most once.
+
+import { isWeakKey, PUBLIC_KEY_BYTES } from "@quorate/core";
+import { afterArgument, LISTED_MAX, rangedInteger, word } from "../../base/arguments.ts";
+import { type ByteString, bytesOf, utf8 } from "../../base/byte-string.ts";
+import { NO_KEYS } from "../../base/command.ts";
+import { DeclaredError } from "../../base/command-error.ts";
+import { tenantOf } from "../../base/database-names.ts";
+import { errors, syntaxError } from "../../base/errors.ts";
+import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
+import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import { onceCommand } from "./once.ts";
+import type { Session, SessionOutcome } from "./sessions.ts";
+import { SESSIONS, Sessions } from "./sessions.ts";
+
+/** The session, if the user may use it. */
+function ownSession(context: CommandContext, id: ByteString): Session {
+  const sessions = new Sessions(context);
+  const session = sessions.read(id);
+  if (session === undefined) throw errors.noSession();
+  if (sessions.isForeign(session, context.user)) throw errors.foreignSession();
+  return session;
+}
+
+function sequenceArgument(arg: string): number {
+  return rangedInteger(arg, 1, 2 ** 48 - 1, errors.sequenceRange);
+}
+
+/** Deeper than any reply without an outcome in it. A session keeps the reply that contains an outcome, so outcomes can nest. */
+const OUTCOME_DEPTH_MAX = 128;
+
+function readOutcome(context: CommandContext, id: ByteString, sequence: number): SessionOutcome | undefined {
+  return new Sessions(context).outcome(id, sequence, (depth) => {
+    context.budget.unpack();
+    if (depth > OUTCOME_DEPTH_MAX) throw errors.outcomeTooDeep();
+  });
+}
+
+function outcomeReply(session: Session, sequence: number, outcome: SessionOutcome | undefined): Reply {
+  if (outcome !== undefined) return array([bulk(outcome.kind), outcome.reply]);
+  return array([bulk(sequence <= session.acknowledged ? "forgotten" : "pending"), NULL]);
+}
+
+export const sessionCommands: CommandFamily = {
+  name: "session",
+  title: "Sessions",
+  isForTenants: true,
+  commands: [
+    onceCommand,
+    {
+      name: "SESSION.CLOSE",
+      arity: 2,
+      flags: ["write", "fast"],
+      keys: NO_KEYS,
+      summary: "Ends a session and removes its replies. Returns 0 if the session does not exist.",
+      syntax: "SESSION.CLOSE session",
+      examples: [
+        { run: "SESSION.OPEN", reply: '"1.1.lb4raig19"' },
+        { run: "SESSION.CLOSE 1.1.lb4raig19", reply: "(integer) 1" },
+        { run: "SESSION.CLOSE 1.1.lb4raig19", reply: "(integer) 0" },
+      ],
+      run(context, [id]) {
+        if (new Sessions(context).read(id!) === undefined) return integer(0);
+        new Sessions(context).close(id!, ownSession(context, id!));
+        return integer(1);
+      },
+    },
+    {
+      name: "SESSION.END",
+      arity: 2,
+      flags: ["write", "fast", "admin"],
+      keys: NO_KEYS,
+      summary: "Ends a session of any user, for administrators. Returns 0 if the session does not exist.",
+      syntax: "SESSION.END session",
+      examples: [
+        { run: "SESSION.OPEN", reply: '"1.1.lb4raig19"' },
+        { run: "SESSION.END 1.1.lb4raig19", reply: "(integer) 1" },
+      ],
+      run(context, [id]) {
+        const sessions = new Sessions(context);
+        const session = sessions.read(id!);
+        if (session === undefined) return integer(0);
+        sessions.close(id!, session);
+        return integer(1);
+      },
+    },
+    {
+      name: "SESSION.KEEP",
+      arity: 2,
+      flags: ["write", "fast"],
+      keys: NO_KEYS,
+      summary: "Restarts the time-out of a session.",
+      syntax: "SESSION.KEEP session",
+      examples: [
+        { run: "SESSION.OPEN", reply: '"1.1.lb4raig19"' },
+        { run: "SESSION.KEEP 1.1.lb4raig19", reply: "OK" },
+        { run: "SESSION.KEEP 9.9", reply: "(error) NOSESSION the session does not exist or has ended" },
+      ],
+      run(context, [id]) {
+        const session = ownSession(context, id!);
+        new Sessions(context).keep(id!, session, context.start);
+        return OK;
+      },
+    },
+    // A Byzantine replica may give a client the session of another client. The client binds the session to a new key and
+    // compares the answers of f + 1 replicas to this command.
+    {
+      name: "SESSION.KEY",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: NO_KEYS,
+      summary: "Returns the client's public key to which a session is bound; null if it is not bound.",
+      syntax: "SESSION.KEY session",
+      examples: [
+        { run: "SESSION.OPEN", reply: '"1.1.lb4raig19"' },
+        { run: "SESSION.KEY 1.1.lb4raig19", reply: "(nil)" },
+        { run: "SESSION.KEY 9.9", reply: "(error) NOSESSION the session does not exist or has ended" },
+      ],
+      run(context, [id]) {
+        const sessions = new Sessions(context);
+        const session = sessions.read(id!);
+        if (session === undefined) throw errors.noSession();
+        return session.clientKey === "" ? NULL : bulk(session.clientKey);
+      },
+    },
+    {
+      name: "SESSION.LIST",
+      arity: -1,
+      flags: ["readonly", "admin"],
+      keys: NO_KEYS,
+      summary:
+        "Returns up to 100 sessions with user, milliseconds since the last command, and time-out, for administrators. `AFTER` continues after a session.",
+      syntax: "SESSION.LIST [AFTER session]",
+      examples: [
+        { run: "SESSION.OPEN", reply: '"1.1.lb4raig19"' },
+        {
+          run: "SESSION.LIST",
+          reply: '1) 1) "1.1.lb4raig19"\n   2) ""\n   3) (integer) 0\n   4) (integer) 600000',
+        },
+      ],
+      run(context, args) {
+        const { now } = context;
+        const sessions = new Sessions(context).list(afterArgument(args), LISTED_MAX);
+        return array(
+          sessions.map(([id, { lastActive, timeoutMs, owner }]) =>
+            array([bulk(id), bulk(utf8(owner.name)), integer(Math.max(0, now - lastActive)), integer(timeoutMs)]),
+          ),
+        );
+      },
+    },
+    {
+      name: "SESSION.OPEN",
+      arity: -1,
+      flags: ["write", "grows", "fast", "no-multi"],
+      keys: NO_KEYS,
+      summary: "Opens a session and returns its name. Each numbered command of a session is applied at most once.",
+      syntax: "SESSION.OPEN [TIMEOUT milliseconds] [KEY public-key]",
+      examples: [{ run: "SESSION.OPEN TIMEOUT 60000", reply: '"1.1.lb4raig19"' }],
+      run(context, args) {
+        const { index, start, config, user, random } = context;
+        let timeoutMs = config.sessionTimeoutMs;
+        let key = "";
+        for (let at = 0; at < args.length; at += 2) {
+          const value = args[at + 1];
+          if (value === undefined) throw syntaxError();
+          if (word(args[at]) === "timeout")
+            timeoutMs = rangedInteger(value, 1, TIMEOUT_MS_MAX, errors.sessionTimeoutRange);
+          else if (word(args[at]) === "key") key = keyArgument(value);
+          else throw syntaxError();
+        }
+        if (context.meta.sessionCount >= config.sessionsMax) throw errors.tooManySessions(config.sessionsMax);
+        if (
+          user !== "" &&
+          context.records(SESSIONS).usageOf(context.owners.idOf(user)).count >= config.sessionsPerUserMax
+        )
+          throw errors.tooManyUserSessions(config.sessionsPerUserMax);
+        // The random part makes the name secret: it gives access to a session without a user.
+        const id = `${index}.${++context.meta.sequence}.${random.below(2 ** 48).toString(36)}`;
+        const [owner, tenant] = [context.owners.of(user), user === "" ? 0 : tenantOf(context.meta.database)];
+        new Sessions(context).open(id, { timeoutMs, owner, tenant, clientKey: key }, start);
+        return bulk(id);
+      },
+    },
+    {
+      name: "SESSION.OUTCOME",
+      arity: 3,
+      flags: ["readonly", "fast"],
+      keys: NO_KEYS,
+      summary:
+        "Returns the outcome of a numbered command: `applied` or `rejected` with its reply, `forgotten` or `pending`.",
+      syntax: "SESSION.OUTCOME session sequence",
+      examples: [
+        { run: "SESSION.OPEN", reply: '"1.1.lb4raig19"' },
+        { run: "SESSION.OUTCOME 1.1.lb4raig19 1", reply: '1) "pending"\n2) (nil)' },
+      ],
+      run(context, [id, number]) {
+        const sequence = sequenceArgument(number!);
+        const session = new Sessions(context).read(id!);
+        if (session === undefined) throw errors.noSession();
+        // The replies can contain keys that only the user of the session may read.
+        if (context.user !== "" && new Sessions(context).isForeign(session, context.user))
+          throw errors.foreignSession();
+        return outcomeReply(session, sequence, readOutcome(context, id!, sequence));
+      },
+    },
+    {
+      name: "SESSION.RESOLVE",
+      arity: 3,
+      flags: ["write", "fast"],
+      keys: NO_KEYS,
+      summary:
+        "Rejects a number of a session permanently, unless it was applied. Returns its outcome. The number must be within the window of the session.",
+      syntax: "SESSION.RESOLVE session sequence",
+      examples: [
+        { run: "SESSION.OPEN", reply: '"1.1.lb4raig19"' },
+        {
+          run: "SESSION.RESOLVE 1.1.lb4raig19 1",
+          reply: '1) "rejected"\n2) (error) REJECTED the command was resolved and will never be applied',
+        },
+      ],
+      run(context, [id, number]) {
+        const sessions = new Sessions(context);
+        const sequence = sequenceArgument(number!);
+        const session = ownSession(context, id!);
+        const known = readOutcome(context, id!, sequence);
+        if (known !== undefined || sequence <= session.acknowledged) return outcomeReply(session, sequence, known);
+        const beyond = sessions.windowError(session, sequence);
+        if (beyond !== undefined) throw new DeclaredError(beyond);
+        const reply = errors.commandResolved.reply();
+        sessions.reject(id!, session, sequence, reply, context.start);
+        return outcomeReply(session, sequence, { kind: "rejected", reply });
+      },
+    },
+  ],
+};
+
+const TIMEOUT_MS_MAX = 30 * 24 * 3_600_000;
+
+/** An empty key would disable the signature check. */
+function keyArgument(arg: ByteString): ByteString {
+  if (arg.length !== PUBLIC_KEY_BYTES) throw errors.clientKey();
+  if (isWeakKey(bytesOf(arg))) throw errors.weakKey();
+  return arg;
+}

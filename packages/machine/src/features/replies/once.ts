@@ -1,0 +1,89 @@
+// `ONCE` makes retries safe for clients that have no sessions. As in a session, a command that fails counts as applied: otherwise a
+// delayed attempt could succeed after the client has seen the error. That includes the errors of limits, which undo
+// `ONCE` itself: `afterLimit` keeps them. Only a refusal of `ONCE`, by a permission or a quota, leaves the id unused.
+
+import { sha256 } from "@noble/hashes/sha2.js";
+import { SHA256_BYTES_PER_STEP } from "../../accounts/budget.ts";
+import { rangedInteger, word } from "../../base/arguments.ts";
+import { type ByteString, byteString, bytesOf } from "../../base/byte-string.ts";
+import { type Arguments, NO_KEYS } from "../../base/command.ts";
+import { type DeclaredErrors, declareErrors, OverBudget } from "../../base/command-error.ts";
+import { syntaxError } from "../../base/errors.ts";
+import { packList, varint } from "../../base/packing.ts";
+import { type Reply, replyBytes } from "../../base/reply.ts";
+import type { CommandContext, CommandDefinition } from "../../run/module.ts";
+import { keepRequest, REQUESTS, readRequest } from "./request-ids.ts";
+
+const WORDS = {
+  onceId: "ERR the id of ONCE must have 1 to {0} bytes",
+  onceDuration: "ERR ONCE keeps an id from 1 ms to 30 days",
+  onceReused: "ERR the id '{0}' was used for another command; this command was not applied; use a new id",
+  onceQuota:
+    "OOM the ids and replies of ONCE exceed {0} bytes for this user; the command was not applied; wait until ids expire, and use a shorter PX",
+  onceReplyTooLarge:
+    "ERR ONCE keeps at most {0} bytes of a reply, so the command is undone; read large values without ONCE",
+} as const;
+
+const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
+
+const ID_BYTES_MAX = 256;
+const KEEP_MS_MAX = 30 * 24 * 3_600_000;
+/** A collision could only confuse two commands of one user with the same id. */
+const HASH_BYTES = 16;
+/** For the hash of a short command. */
+const HASH_STEPS = 20;
+
+const hasDuration = (args: Arguments): boolean => word(args[1]) === "px";
+const commandIn = (args: Arguments): Arguments => args.slice(hasDuration(args) ? 3 : 1);
+
+function hashOf({ budget, meta }: CommandContext, [name, ...args]: Arguments): ByteString {
+  const bytes = varint(meta.database) + packList([word(name), ...args]);
+  budget.step(HASH_STEPS + Math.ceil(bytes.length / SHA256_BYTES_PER_STEP));
+  return byteString(sha256(bytesOf(bytes)).subarray(0, HASH_BYTES));
+}
+
+/** `failure` stands for the reply of the command, which then does not run. */
+function run(context: CommandContext, args: Arguments, failure?: Reply): Reply {
+  const { config, start, user } = context;
+  const [id, words] = [args[0]!, commandIn(args)];
+  if (words.length === 0) throw syntaxError();
+  if (id === "" || id.length > ID_BYTES_MAX) throw errors.onceId(ID_BYTES_MAX);
+  const keepMs = hasDuration(args) ? rangedInteger(args[2]!, 1, KEEP_MS_MAX, errors.onceDuration) : config.onceKeepMs;
+  const commandHash = hashOf(context, words);
+  const kept = readRequest(context, user, id);
+  if (kept !== undefined && kept.commandHash !== commandHash) throw errors.onceReused(id);
+  if (kept !== undefined) return kept.reply;
+  const { recordBytesPerUserMax, onceReplyBytesMax } = config;
+  if (context.records(REQUESTS).usageOf(context.owners.idOf(user)).bytes >= recordBytesPerUserMax)
+    throw errors.onceQuota(recordBytesPerUserMax);
+  const reply = failure ?? context.call(words, undefined, true);
+  if (replyBytes(reply, onceReplyBytesMax) > onceReplyBytesMax)
+    throw new OverBudget(errors.onceReplyTooLarge.reply(onceReplyBytesMax));
+  keepRequest(context, user, id, { commandHash, reply }, start + keepMs);
+  return reply;
+}
+
+export const onceCommand: CommandDefinition = {
+  name: "ONCE",
+  arity: -3,
+  // Inside a vote, it would keep for the user a reply that needs the permissions of the panel.
+  flags: ["write", "grows", "no-multi"],
+  keys: NO_KEYS,
+  summary:
+    "Runs a command or a transaction, unless the user has sent this id before: then it returns the first reply, also an error. The cluster keeps the id for ten minutes, or for `PX`. The same id with another command is an error.",
+  syntax: "ONCE id [PX milliseconds] command [argument ...]",
+  examples: [
+    { run: "ONCE 7f3a INCR orders", reply: "(integer) 1" },
+    { run: "ONCE 7f3a INCR orders", reply: "(integer) 1" },
+    { run: "ONCE c91e PX 60000 INCR orders", reply: "(integer) 2" },
+    {
+      run: "ONCE 7f3a DEL orders",
+      reply: "(error) ERR the id '7f3a' was used for another command; this command was not applied; use a new id",
+    },
+  ],
+  // The limit applies to the inner command. A retry must get its reply.
+  ignoresMemoryLimit: () => true,
+  within: (args) => [commandIn(args)],
+  run,
+  afterLimit: run,
+};

@@ -1,0 +1,48 @@
+// Refuses a command whose time has passed. Runs a numbered command of a session once, and keeps its reply.
+
+import { encodeCommand } from "@quorate/core";
+import { SIGNATURE_STEPS } from "../../accounts/budget.ts";
+import { POSTPONED } from "../../accounts/postponed.ts";
+import { bytesOf, utf8 } from "../../base/byte-string.ts";
+import { errors } from "../../base/errors.ts";
+import type { ErrorReply } from "../../base/reply.ts";
+import { POSTPONEMENT } from "../../run/pipeline.ts";
+import type { Runner } from "../../run/runner.ts";
+import { SHORT_REPLY_BYTES } from "../../run/stages/reply-room.ts";
+import { refusal, type Stage, type Work } from "../../run/work.ts";
+import type { Session } from "./sessions.ts";
+import { Sessions } from "./sessions.ts";
+
+export const replay: Stage<Runner> = (work, context, next) => {
+  if (work.logged === undefined) return next(work);
+  const { notAfter, session: numbering } = work.logged.command;
+  const isLate = notAfter < context.time;
+  if (numbering === undefined) return isLate ? refusal(errors.commandExpired.reply()) : next(work);
+  context.savepoints.mark();
+  const sessions = new Sessions(context);
+  const session = sessions.read(utf8(numbering.id));
+  const error = session === undefined ? errors.sessionEnded.reply() : checkSender(work, context, session);
+  if (error !== undefined) return refusal(error);
+  const knownBytesMax = work.replyBytesMax;
+  // The session keeps the reply, so the reply must fit the quota of its tenant.
+  work.replyBytesMax = Math.min(
+    knownBytesMax,
+    Math.max(SHORT_REPLY_BYTES, context.tenants.spareBytes(session!.tenant)),
+  );
+  const reply = sessions.run(numbering, session!, work.start, isLate, knownBytesMax, () => next(work).reply);
+  return reply === POSTPONED ? POSTPONEMENT : { kind: "done", reply };
+};
+
+/** The user must own the session. If the session is bound to a client key, that key or a key of the user must have signed. */
+function checkSender({ author, logged, user }: Work, context: Runner, session: Session): ErrorReply | undefined {
+  if (new Sessions(context).isForeign(session, user)) return errors.foreignSession.reply();
+  const { command, isSignedByUser } = logged!;
+  if (session.clientKey === "" || isSignedByUser) return undefined;
+  context.allowances.spend(author, SIGNATURE_STEPS);
+  const { clientSignature, words } = command;
+  const unsigned = { ...command, words: words.map(bytesOf), clientSignature: undefined };
+  const isSigned =
+    clientSignature !== undefined &&
+    context.members.cluster.verify(bytesOf(session.clientKey), encodeCommand(unsigned), clientSignature);
+  return isSigned ? undefined : errors.clientSignature.reply();
+}

@@ -1,0 +1,43 @@
+// The ids of `ONCE`. Each has the hash of its command and the reply, until its deadline. An id belongs to one user in one tenant;
+// a later user of the same name does not inherit it.
+
+import type { Millis } from "@quorate/core";
+import type { Deadline } from "../../accounts/deadlines.ts";
+import { type ByteString, utf8 } from "../../base/byte-string.ts";
+import { packReply, unpackReply } from "../../base/pack-reply.ts";
+import { sized, Unpacker, varint } from "../../base/packing.ts";
+import type { Reply } from "../../base/reply.ts";
+import type { CommandContext, DeadlineKind, RecordKind } from "../../run/module.ts";
+
+export interface KeptRequest {
+  readonly commandHash: ByteString;
+  readonly reply: Reply;
+}
+
+export const REQUESTS: RecordKind = { name: "replies.request", hasOwners: true, isForTenants: true };
+
+const keyOf = ({ owners }: CommandContext, user: string, id: ByteString): ByteString =>
+  `${sized(utf8(user))}${varint(owners.idOf(user))}${id}`;
+
+export function readRequest(context: CommandContext, user: string, id: ByteString): KeptRequest | undefined {
+  const record = context.records(REQUESTS).get(keyOf(context, user, id));
+  if (record === undefined) return undefined;
+  const from = new Unpacker(record);
+  return { commandHash: from.sized(), reply: unpackReply(from.rest(), () => context.budget.unpack()) };
+}
+
+export function keepRequest(
+  context: CommandContext,
+  user: string,
+  id: ByteString,
+  kept: KeptRequest,
+  until: Millis,
+): void {
+  const [key, owner, records] = [keyOf(context, user, id), context.owners.idOf(user), context.records(REQUESTS)];
+  records.put(key, sized(kept.commandHash) + packReply(kept.reply), owner);
+  records.setDeadline(requestEnds.name, key, until, owner);
+}
+
+const forget = (context: CommandContext, { id: key }: Deadline): void => context.records(REQUESTS).delete(key);
+
+export const requestEnds: DeadlineKind = { name: "replies.once", run: forget, discard: forget };

@@ -1,0 +1,35 @@
+// The replies of signed commands without a session, until the commands expire. They belong to the cluster, because they must
+// outlast a dropped user.
+
+import type { Millis } from "@quorate/core";
+import type { Deadline } from "../../accounts/deadlines.ts";
+import type { Records } from "../../accounts/records.ts";
+import type { ByteString } from "../../base/byte-string.ts";
+import { packReply, unpackReply } from "../../base/pack-reply.ts";
+import type { Reply } from "../../base/reply.ts";
+import type { CommandContext, DeadlineKind, RecordKind } from "../../run/module.ts";
+
+const SIGNATURES: RecordKind = { name: "replies.signature" };
+
+export class UsedSignatures {
+  readonly #records: Records;
+
+  constructor(context: CommandContext) {
+    this.#records = context.records(SIGNATURES);
+  }
+
+  /** Undefined unless a command with this signature has run. */
+  replyOf(signature: ByteString): Reply | undefined {
+    const record = this.#records.peek(signature);
+    return record === undefined ? undefined : unpackReply(record);
+  }
+
+  keep(signature: ByteString, reply: Reply, notAfter: Millis): void {
+    this.#records.put(signature, packReply(reply));
+    this.#records.setDeadline(signatureEnds.name, signature, notAfter + 1);
+  }
+}
+
+const forget = (context: CommandContext, { id }: Deadline): void => context.records(SIGNATURES).delete(id);
+
+export const signatureEnds: DeadlineKind = { name: "replies.signed", run: forget, discard: forget };

@@ -1,0 +1,139 @@
+// The scripts that EVALSHA can run, and the function libraries. A script that one replica loads is known to all.
+// Each tenant has its own.
+//
+// SCRIPT LOAD keeps a script until SCRIPT FLUSH. Of those that were only run with EVAL, the newest are kept: clients that
+// build the text of each script would fill the state.
+
+import type { Meta } from "../../accounts/meta.ts";
+import type { Records } from "../../accounts/records.ts";
+import type { ByteString } from "../../base/byte-string.ts";
+import { endOf } from "../../base/layout.ts";
+import { Unpacker, u48, varint } from "../../base/packing.ts";
+import { sha1 } from "../../base/sha1.ts";
+import type { CommandContext, RecordKind } from "../../run/module.ts";
+
+/** Scripts that are kept because EVAL ran them. */
+const RECENT_MAX = 500;
+const LIBRARIES_MAX = 1000;
+
+const SCRIPTS: RecordKind = { name: "scripts", isForTenants: true };
+const COUNTERS_KEY = "c";
+
+/** SCRIPT FLUSH begins a new generation. `first` and `next` are the ends of the queue of the scripts that EVAL has run. */
+interface Counters {
+  generation: number;
+  count: number;
+  first: number;
+  next: number;
+}
+
+const scriptsPrefix = ({ generation }: Counters): ByteString => `e${u48(generation)}`;
+const scriptKey = (counters: Counters, name: string): ByteString => `${scriptsPrefix(counters)}s${name}`;
+const loadedKey = (counters: Counters, name: string): ByteString => `${scriptsPrefix(counters)}l${name}`;
+const queuedKey = (counters: Counters, place: number): ByteString => `${scriptsPrefix(counters)}q${u48(place)}`;
+const [LIBRARIES, FUNCTIONS] = ["l", "f"];
+
+export class Scripts {
+  readonly #meta: Meta;
+  readonly #records: Records;
+
+  constructor(context: CommandContext) {
+    this.#meta = context.meta;
+    this.#records = context.records(SCRIPTS);
+  }
+
+  get count(): number {
+    return this.#counters.count;
+  }
+
+  /** The source of a script. It is a record of its own, so that the cache of compiled scripts finds the same string again. */
+  read(name: string): ByteString | undefined {
+    return this.#records.get(scriptKey(this.#counters, name));
+  }
+
+  /** Keeps a script until `flush`, and returns its name. */
+  load(source: ByteString): string {
+    const [name, counters] = [sha1(source), this.#counters];
+    if (this.read(name) === undefined) counters.count++;
+    this.#records.put(scriptKey(counters, name), source);
+    this.#records.put(loadedKey(counters, name), "");
+    this.#save(counters);
+    return name;
+  }
+
+  /** Keeps a script until `RECENT_MAX` others have been run. */
+  remember(name: string, source: ByteString): void {
+    const counters = this.#counters;
+    const key = scriptKey(counters, name);
+    if (this.#records.get(key) !== undefined) return;
+    this.#records.put(key, source);
+    counters.count++;
+    this.#records.put(queuedKey(counters, counters.next++), name);
+    if (counters.next - counters.first > RECENT_MAX) this.#forgetOldest(counters);
+    this.#save(counters);
+  }
+
+  #forgetOldest(counters: Counters): void {
+    const queued = queuedKey(counters, counters.first++);
+    const oldest = this.#records.get(queued)!;
+    this.#records.delete(queued);
+    if (this.#records.get(loadedKey(counters, oldest)) !== undefined) return;
+    this.#records.delete(scriptKey(counters, oldest));
+    counters.count--;
+  }
+
+  flush(): void {
+    const counters = this.#counters;
+    if (counters.count === 0) return;
+    this.#records.drop(scriptsPrefix(counters));
+    this.#records.delete(COUNTERS_KEY);
+  }
+
+  /** Without scripts, the generation is one that no record has yet. */
+  get #counters(): Counters {
+    const record = this.#records.peek(COUNTERS_KEY);
+    if (record === undefined) return { generation: this.#meta.generation + 1, count: 0, first: 0, next: 0 };
+    const from = new Unpacker(record);
+    return { generation: from.varint(), count: from.varint(), first: from.varint(), next: from.varint() };
+  }
+
+  #save({ generation, count, first, next }: Counters): void {
+    this.#meta.generation = Math.max(this.#meta.generation, generation);
+    this.#records.put(COUNTERS_KEY, [generation, count, first, next].map(varint).join(""));
+  }
+
+  /** The source of a function library. */
+  library(name: ByteString): ByteString | undefined {
+    return this.#records.get(LIBRARIES + name);
+  }
+
+  /** All function libraries, by name. */
+  libraries(): readonly (readonly [name: ByteString, source: ByteString])[] {
+    const records = this.#records.range({ from: LIBRARIES, to: endOf(LIBRARIES), limit: LIBRARIES_MAX });
+    return records.map(([key, source]) => [key.slice(LIBRARIES.length), source]);
+  }
+
+  /** The library of a function. */
+  libraryOf(name: ByteString): ByteString | undefined {
+    return this.#records.get(FUNCTIONS + name);
+  }
+
+  addLibrary(name: ByteString, source: ByteString, functions: readonly ByteString[]): void {
+    this.#records.put(LIBRARIES + name, source);
+    for (const each of functions) this.#records.put(FUNCTIONS + each, name);
+  }
+
+  removeLibraries(): void {
+    const records = this.#records;
+    for (const prefix of [LIBRARIES, FUNCTIONS]) {
+      const range = { from: prefix, to: endOf(prefix), limit: LIBRARIES_MAX };
+      for (let page = records.range(range); page.length > 0; page = records.range(range))
+        for (const [key] of page) records.delete(key);
+    }
+  }
+
+  removeLibrary(name: ByteString, functions: readonly ByteString[]): void {
+    this.#records.delete(LIBRARIES + name);
+    for (const each of functions) this.#records.delete(FUNCTIONS + each);
+  }
+}

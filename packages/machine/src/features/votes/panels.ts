@@ -1,0 +1,184 @@
+// Panels: voters with weights, and the rules for changing them.
+//
+// The voters are a roster that never changes. Other voters make a new roster, and each vote keeps the roster with which it started.
+// Every change gives the panel a revision that no panel has had before.
+
+import { fromHex, isWeakKey } from "@quorate/core";
+import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
+import { USER_NAME } from "../../access/users.ts";
+import { NO_USER } from "../../accounts/usage.ts";
+import type { ByteString } from "../../base/byte-string.ts";
+import { errors, shown } from "../../base/errors.ts";
+import { endOf } from "../../base/layout.ts";
+import { packList, sized, Unpacker, varint } from "../../base/packing.ts";
+import type { CommandContext } from "../../run/module.ts";
+import { pollErrors } from "./errors.ts";
+import { addTo, counterKey, DETAILS, numberIn, PANELS, rosterKey, votersPrefix } from "./layout.ts";
+import { type Threshold, weightOf } from "./threshold.ts";
+
+export const VOTERS_MAX = 1024;
+export const WEIGHT_MAX = 1_000_000_000;
+/** As an opener: every user. */
+export const ANY_OPENER = "*";
+
+export interface Voter {
+  /** A user name, or `key:` and an Ed25519 public key in hexadecimal. */
+  readonly name: ByteString;
+  readonly weight: number;
+}
+
+/** A voter or an opener, with the id that its user had when the list was made. */
+type Listed = Pick<Owner, "id" | "name">;
+
+/** A later user of the same name does not take the place of a listed one. If no user had the name then, the name alone counts. */
+export const isListed = ({ owners }: CommandContext, listed: Listed, user: string): boolean =>
+  listed.id === NO_USER ? listed.name === user : owners.is(listed, user);
+
+/** The permissions of a panel, and the conditions for its votes. */
+export interface Grant {
+  readonly threshold: Threshold;
+  readonly openers: readonly Listed[];
+  /** Rules for commands, as a user has them. They cover all keys and channels. */
+  readonly rules: readonly ByteString[];
+}
+
+export interface Roster {
+  readonly roster: number;
+  readonly voters: number;
+  /** The sum of the weights. */
+  readonly total: number;
+}
+
+export interface Panel extends Roster {
+  readonly name: ByteString;
+  readonly revision: number;
+  readonly owner: Owner;
+  /** The threshold of the own vote that a change needs. */
+  readonly self: Threshold | undefined;
+  readonly grant: Grant | undefined;
+}
+
+/** Only `foundOperators` creates such a panel, and administrators have no power over it. */
+export const isSystemPanel = (name: ByteString): boolean => name.startsWith("system:");
+
+/** The least threshold of a vote that speaks for the panel; 0 if the panel has neither permissions nor `SELF`. */
+export function requiredWeight({ grant, self, total }: Pick<Panel, "grant" | "self" | "total">): number {
+  const weight = (threshold: Threshold | undefined): number =>
+    threshold === undefined ? 0 : weightOf(threshold, total);
+  return Math.max(weight(self), weight(grant?.threshold));
+}
+
+export function readPanel(context: CommandContext, name: ByteString): Panel | undefined {
+  const record = context.records(PANELS).get(name);
+  return record === undefined ? undefined : unpackPanel(context, name, record);
+}
+
+export function existingPanel(context: CommandContext, name: ByteString): Panel {
+  const panel = readPanel(context, name);
+  if (panel === undefined) throw pollErrors.noPanel(shown(name));
+  return panel;
+}
+
+export function listPanels(context: CommandContext, after: ByteString, limit: number): readonly ByteString[] {
+  const page = context.records(PANELS).range({ from: `${after}\0`, to: undefined, limit });
+  return page.map(([key]) => key);
+}
+
+/** Creates or replaces a panel, and returns its revision. Throws if its voters could not reach its thresholds. */
+export function writePanel(context: CommandContext, panel: Omit<Panel, "revision">): number {
+  requiredWeight(panel);
+  holdRoster(context, panel.roster);
+  const before = readPanel(context, panel.name);
+  if (before !== undefined) removePanel(context, before);
+  const revision = addTo(context, counterKey("revision"), 1);
+  context.records(PANELS).put(panel.name, packPanel({ ...panel, revision }), panel.owner.id);
+  addTo(context, counterKey("panels"), 1);
+  return revision;
+}
+
+export function removePanel(context: CommandContext, { name, roster }: Panel): void {
+  context.records(PANELS).delete(name);
+  addTo(context, counterKey("panels"), -1);
+  releaseRoster(context, roster);
+}
+
+/** For a panel of a dropped user. No administrator may remove one that changes only by its own vote, so it stays without an owner. */
+export function releasePanel(context: CommandContext, name: ByteString): void {
+  const panel = existingPanel(context, name);
+  if (requiredWeight(panel) === 0) removePanel(context, panel);
+  else context.records(PANELS).put(name, packPanel({ ...panel, owner: context.owners.of("") }));
+}
+
+export function createRoster(context: CommandContext, voters: readonly Voter[]): Roster {
+  if (voters.length === 0 || voters.length > VOTERS_MAX) throw pollErrors.voterCount(VOTERS_MAX);
+  const roster = addTo(context, counterKey("roster"), 1);
+  let total = 0;
+  for (const { name, weight } of voters) {
+    if (!USER_NAME.test(name) && !/^key:[0-9a-f]{64}$/.test(name)) throw pollErrors.voterName(shown(name));
+    if (!USER_NAME.test(name) && isWeakKey(fromHex(name.slice("key:".length)))) throw errors.weakKey();
+    if (!Number.isInteger(weight) || weight < 1 || weight > WEIGHT_MAX) throw pollErrors.voterWeight(WEIGHT_MAX);
+    if (weightIn(context, roster, name) > 0) throw pollErrors.voterTwice(name);
+    context.records(DETAILS).put(votersPrefix(roster) + name, varint(weight) + varint(context.owners.idOf(name)));
+    total += weight;
+  }
+  return { roster, voters: voters.length, total };
+}
+
+export function holdRoster(context: CommandContext, roster: number): void {
+  addTo(context, rosterKey(roster), 1);
+}
+
+export function releaseRoster(context: CommandContext, roster: number): void {
+  if (addTo(context, rosterKey(roster), -1) === 0) context.records(DETAILS).drop(votersPrefix(roster));
+}
+
+export function voterIn(context: CommandContext, roster: number, name: ByteString): (Voter & Listed) | undefined {
+  const record = context.records(DETAILS).get(votersPrefix(roster) + name);
+  if (record === undefined) return undefined;
+  const from = new Unpacker(record);
+  return { name, weight: from.varint(), id: from.varint() };
+}
+
+/** 0 if the roster has no such voter. */
+export const weightIn = (context: CommandContext, roster: number, voter: ByteString): number =>
+  voterIn(context, roster, voter)?.weight ?? 0;
+
+/** In the order of their names. */
+export function votersOf(context: CommandContext, roster: number): readonly Voter[] {
+  const prefix = votersPrefix(roster);
+  return context
+    .records(DETAILS)
+    .range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX })
+    .map(([key, record]) => ({ name: key.slice(prefix.length), weight: numberIn(record) }));
+}
+
+function packPanel({ revision, roster, voters, total, owner, self = "", grant }: Panel): ByteString {
+  const head = [revision, roster, voters, total].map(varint).join("") + packOwner(owner) + sized(self);
+  if (grant === undefined) return head;
+  const openers = grant.openers.map(({ name, id }) => varint(id) + name);
+  return head + sized(grant.threshold) + [openers, grant.rules].map(packList).join("");
+}
+
+function unpackPanel(context: CommandContext, name: ByteString, record: ByteString): Panel {
+  const from = new Unpacker(record);
+  const list = (): ByteString[] => {
+    const items = from.list();
+    context.budget.unpack(items.length);
+    return items;
+  };
+  return {
+    name,
+    revision: from.varint(),
+    roster: from.varint(),
+    voters: from.varint(),
+    total: from.varint(),
+    owner: unpackOwner(from),
+    self: from.sized() || undefined,
+    grant: from.done ? undefined : { threshold: from.sized(), openers: list().map(unpackOpener), rules: list() },
+  };
+}
+
+function unpackOpener(packed: ByteString): Listed {
+  const from = new Unpacker(packed);
+  return { id: from.varint(), name: from.rest() };
+}

@@ -1,0 +1,269 @@
+// The records of votes. In code a vote is a poll, because the engine's votes are references between blocks.
+//
+// A ballot reads and writes a constant number of small records: the vote has its tally, and subject and commands lie apart.
+
+import { invariant, type Millis } from "@quorate/core";
+import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
+import type { OwnerId } from "../../accounts/usage.ts";
+import { NO_USER } from "../../accounts/usage.ts";
+import type { ByteString } from "../../base/byte-string.ts";
+import type { Arguments } from "../../base/command.ts";
+import { tenantPrefix } from "../../base/database-names.ts";
+import { endOf } from "../../base/layout.ts";
+import { packReply, unpackReply } from "../../base/pack-reply.ts";
+import { packList, readU48, sized, Unpacker, u48, varint } from "../../base/packing.ts";
+import type { Reply } from "../../base/reply.ts";
+import type { CommandContext } from "../../run/module.ts";
+import {
+  accountKey,
+  addTo,
+  ballotsPrefix,
+  counterKey,
+  DETAILS,
+  detailsPrefix,
+  MOTIONS,
+  numberIn,
+  OPEN_POLLS,
+  outcomeKey,
+  POLLS,
+} from "./layout.ts";
+import { holdRoster, isSystemPanel, releaseRoster, VOTERS_MAX } from "./panels.ts";
+
+// The index of a rule or a state is its code in records.
+const RULES = ["approve", "agree", "median"] as const;
+export type Rule = (typeof RULES)[number];
+
+/** `failed`: the vote reached its threshold, and a command for approval failed. */
+const STATES = ["open", "approved", "failed", "rejected", "expired", "cancelled"] as const;
+export type Ending = Exclude<(typeof STATES)[number], "open">;
+
+export interface Poll {
+  readonly id: number;
+  readonly state: (typeof STATES)[number];
+  /** The weight of all ballots. */
+  readonly cast: number;
+  /** The weight that counts towards the threshold: of yes, of the leading value, or of all ballots for a median. */
+  readonly support: number;
+  readonly rule: Rule;
+  readonly threshold: number;
+  readonly total: number;
+  /** For a median: the dishonest weight that it tolerates, and the numbers in a ballot. Otherwise 0. */
+  readonly tolerated: number;
+  readonly length: number;
+  /** Log time. */
+  readonly deadline: Millis;
+  readonly keepMs: Millis;
+  readonly roster: number;
+  /** Of the panel, when the vote was opened. */
+  readonly revision: number;
+  readonly panel: ByteString;
+  /** The attached commands run with its permissions. */
+  readonly opener: Owner;
+}
+
+/** What a vote is about. */
+export interface Motion {
+  readonly subject: ByteString;
+  readonly database: number;
+  readonly onApproval: readonly Arguments[];
+  /** Also for expiry. */
+  readonly onRejection: readonly Arguments[];
+}
+
+export interface Ballot {
+  readonly weight: number;
+  /** In hexadecimal; empty for a user. */
+  readonly signature: ByteString;
+  readonly value: ByteString;
+}
+
+export interface Outcome {
+  readonly result: ByteString | undefined;
+  /** The error of an attached command. */
+  readonly failure: Reply | undefined;
+}
+
+/** The key of a vote's entries in the change log. */
+export const changeName = (id: number | string): ByteString => `vote:${id}`;
+
+export const nextPollId = (context: CommandContext): number => addTo(context, counterKey("id"), 1);
+
+/** A Byzantine member can fill the quotas of every user, and must not stop the vote that removes it. */
+const payerOf = ({ opener, panel }: Poll): OwnerId => (isSystemPanel(panel) ? NO_USER : opener.id);
+
+/** `digest` is the hash of the terms that signatures cover. */
+export function addPoll(context: CommandContext, poll: Poll, motion: Motion, digest: ByteString): void {
+  const { id, deadline, roster } = poll;
+  const commands = [motion.onApproval, motion.onRejection].map(packCommands).join("");
+  writePoll(context, poll);
+  const record = sized(digest) + sized(motion.subject) + varint(motion.database) + commands;
+  context.records(MOTIONS).put(u48(id), record, payerOf(poll));
+  context.records(OPEN_POLLS).put(u48(id), "", payerOf(poll));
+  setDeadline(context, poll, deadline);
+  holdRoster(context, roster);
+  addTo(context, counterKey("open"), 1);
+  context.log.record("vote_opened", tenantPrefix(context.meta.database) + changeName(id), "changed");
+}
+
+/** Ends an open vote, and keeps it for its time. */
+export function closePoll(context: CommandContext, poll: Poll, ending: Ending, start: Millis): void {
+  const { id, deadline, keepMs } = poll;
+  writePoll(context, { ...poll, state: ending });
+  context.records(OPEN_POLLS).delete(u48(id));
+  clearDeadline(context, poll, deadline);
+  setDeadline(context, poll, start + keepMs);
+  addTo(context, counterKey("open"), -1);
+  addTo(context, counterKey(ending), 1);
+  context.log.record(`vote_${ending}`, tenantPrefix(context.meta.database) + changeName(id), "changed");
+}
+
+/** Removes a vote that has ended. The garbage list deletes its ballots in steps. */
+export function removePoll(context: CommandContext, poll: Poll): void {
+  context.records(POLLS).delete(u48(poll.id));
+  context.records(MOTIONS).delete(u48(poll.id));
+  context.records(DETAILS).drop(detailsPrefix(poll.id));
+  releaseRoster(context, poll.roster);
+  const account = context.records(DETAILS).get(accountKey(poll.id));
+  if (account !== undefined) addTo(context, account, -1);
+}
+
+/** Removes a vote whose deadline was removed. If it is open, it counts as cancelled. */
+export function discardPoll(context: CommandContext, poll: Poll): void {
+  if (poll.state === "open") {
+    closePoll(context, poll, "cancelled", 0);
+    clearDeadline(context, poll, poll.keepMs);
+  }
+  removePoll(context, poll);
+}
+
+/** The kind of the deadline of a vote. */
+export const VOTE_END = "votes.end";
+
+const setDeadline = (context: CommandContext, { id, opener }: Poll, at: Millis): void =>
+  context.records(POLLS).setDeadline(VOTE_END, u48(id), at, opener.id);
+
+const clearDeadline = (context: CommandContext, { id, opener }: Poll, at: Millis): void =>
+  context.records(POLLS).clearDeadline(VOTE_END, u48(id), at, opener.id);
+
+export function writePoll(context: CommandContext, poll: Poll): void {
+  const tally = varint(STATES.indexOf(poll.state)) + varint(poll.cast) + varint(poll.support);
+  const rule = varint(RULES.indexOf(poll.rule)) + varint(poll.threshold) + varint(poll.total);
+  const median = varint(poll.tolerated) + varint(poll.length);
+  const times = u48(poll.deadline) + u48(poll.keepMs);
+  const origin = varint(poll.roster) + varint(poll.revision) + sized(poll.panel) + packOwner(poll.opener);
+  context.records(POLLS).put(u48(poll.id), tally + rule + median + times + origin, payerOf(poll));
+}
+
+export function readPoll(context: CommandContext, id: number): Poll | undefined {
+  const record = context.records(POLLS).get(u48(id));
+  if (record === undefined) return undefined;
+  const from = new Unpacker(record);
+  return {
+    id,
+    state: STATES[from.varint()]!,
+    cast: from.varint(),
+    support: from.varint(),
+    rule: RULES[from.varint()]!,
+    threshold: from.varint(),
+    total: from.varint(),
+    tolerated: from.varint(),
+    length: from.varint(),
+    deadline: from.u48(),
+    keepMs: from.u48(),
+    roster: from.varint(),
+    revision: from.varint(),
+    panel: from.sized(),
+    opener: unpackOwner(from),
+  };
+}
+
+/** Up to `limit` votes with an id below `before`, newest first. */
+export function listPolls(context: CommandContext, onlyOpen: boolean, before: number, limit: number): readonly Poll[] {
+  const page = context
+    .records(onlyOpen ? OPEN_POLLS : POLLS)
+    .range({ from: "", to: u48(before), reverse: true, limit });
+  return page.map(([key]) => readPoll(context, readU48(key, 0))!);
+}
+
+function openMotion(context: CommandContext, id: number): Unpacker {
+  const record = context.records(MOTIONS).get(u48(id));
+  invariant(record !== undefined, "a vote has no subject");
+  return new Unpacker(record);
+}
+
+export const readDigest = (context: CommandContext, id: number): ByteString => openMotion(context, id).sized();
+
+export function readSubject(context: CommandContext, id: number): ByteString {
+  const from = openMotion(context, id);
+  from.skipSized();
+  return from.sized();
+}
+
+export function readMotion(context: CommandContext, id: number): Motion {
+  const from = openMotion(context, id);
+  const commands = (): Arguments[] =>
+    Array.from({ length: from.varint() }, () => {
+      const words = from.list();
+      context.budget.unpack(words.length);
+      return words;
+    });
+  from.skipSized();
+  return {
+    subject: from.sized(),
+    database: from.varint(),
+    onApproval: commands(),
+    onRejection: commands(),
+  };
+}
+
+const packCommands = (commands: readonly Arguments[]): ByteString =>
+  varint(commands.length) + commands.map(packList).join("");
+
+export function writeBallot(
+  context: CommandContext,
+  id: number,
+  voter: ByteString,
+  { weight, signature, value }: Ballot,
+): void {
+  context.records(DETAILS).put(ballotsPrefix(id) + voter, varint(weight) + sized(signature) + value);
+}
+
+export function readBallot(context: CommandContext, id: number, voter: ByteString): Ballot | undefined {
+  const record = context.records(DETAILS).get(ballotsPrefix(id) + voter);
+  return record === undefined ? undefined : unpackBallot(record);
+}
+
+export function readBallots(context: CommandContext, id: number): readonly Ballot[] {
+  const prefix = ballotsPrefix(id);
+  const page = context.records(DETAILS).range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX });
+  return page.map(([, record]) => unpackBallot(record));
+}
+
+function unpackBallot(record: ByteString): Ballot {
+  const from = new Unpacker(record);
+  return { weight: from.varint(), signature: from.sized(), value: from.rest() };
+}
+
+export function writeOutcome(context: CommandContext, id: number, { result, failure }: Outcome): void {
+  const packed = packList(result === undefined ? [] : [result]) + (failure === undefined ? "" : packReply(failure));
+  context.records(DETAILS).put(outcomeKey(id), packed);
+}
+
+export function readOutcome(context: CommandContext, id: number): Outcome {
+  const from = new Unpacker(context.records(DETAILS).get(outcomeKey(id)) ?? packList([]));
+  return { result: from.list()[0], failure: from.done ? undefined : unpackReply(from.rest()) };
+}
+
+/** Counts for monitoring. */
+export interface PollCensus {
+  readonly panels: number;
+  readonly open: number;
+  /** All votes so far, by how they ended. */
+  readonly ended: Readonly<Record<string, number>>;
+}
+
+export function pollCensus(context: CommandContext): PollCensus {
+  const count = (name: string): number => numberIn(context.records(DETAILS).peek(counterKey(name)));
+  const ended = Object.fromEntries(STATES.slice(1).map((ending) => [ending, count(ending)]));
+  return { panels: count("panels"), open: count("open"), ended };
+}

@@ -1,0 +1,89 @@
+// Votes and panels as replies. They depend only on the state, so a client can compare the replies of several replicas.
+import { type ByteString, utf8 } from "../../base/byte-string.ts";
+import type { Arguments } from "../../base/command.ts";
+import { array, bulk, bulkOrNull, integer, NULL, type Reply } from "../../base/reply.ts";
+import type { CommandContext } from "../../run/module.ts";
+import { type Panel, votersOf } from "./panels.ts";
+import { type Poll, readBallot, readDigest, readMotion, readOutcome, readSubject } from "./polls.ts";
+
+type Fields = Readonly<Record<string, Reply>>;
+
+const mapOf = (fields: Fields): Reply => ({
+  kind: "map",
+  entries: Object.entries(fields).map(([name, value]) => [bulk(name), value]),
+});
+
+const wordsOf = (words: readonly ByteString[] = []): Reply => array(words.map(bulk));
+const commandsOf = (commands: readonly Arguments[]): Reply => array(commands.map((words) => wordsOf(words)));
+
+function summaryOf(context: CommandContext, poll: Poll): Fields {
+  const { aheadMs } = context;
+  return {
+    id: integer(poll.id),
+    state: bulk(poll.state),
+    subject: bulk(readSubject(context, poll.id)),
+    panel: bulk(poll.panel),
+    rule: bulk(poll.rule),
+    threshold: integer(poll.threshold),
+    support: integer(poll.support),
+    cast: integer(poll.cast),
+    total: integer(poll.total),
+    deadline: integer(poll.deadline - aheadMs),
+  };
+}
+
+export const summaryReply = (context: CommandContext, poll: Poll): Reply => mapOf(summaryOf(context, poll));
+
+export function pollReply(context: CommandContext, poll: Poll): Reply {
+  const { cluster } = context;
+  const { database, onApproval, onRejection } = readMotion(context, poll.id);
+  const { result, failure } = readOutcome(context, poll.id);
+  return mapOf({
+    ...summaryOf(context, poll),
+    result: bulkOrNull(result),
+    failure: failure?.kind === "error" ? bulk(failure.text) : NULL,
+    onApproval: commandsOf(onApproval),
+    onRejection: commandsOf(onRejection),
+    opener: bulk(utf8(poll.opener.name)),
+    revision: integer(poll.revision),
+    tolerated: integer(poll.tolerated),
+    length: integer(poll.length),
+    database: integer(database),
+    keepMs: integer(poll.keepMs),
+    cluster: bulk(cluster),
+    digest: bulk(readDigest(context, poll.id)),
+  });
+}
+
+export const resultReply = (context: CommandContext, poll: Poll): Reply =>
+  array([bulk(poll.state), bulkOrNull(readOutcome(context, poll.id).result)]);
+
+export function ballotsReply(context: CommandContext, { id, roster }: Poll): Reply {
+  return array(
+    votersOf(context, roster).map(({ name, weight }) => {
+      const ballot = readBallot(context, id, name);
+      return array([
+        bulk(name),
+        integer(weight),
+        bulkOrNull(ballot?.value),
+        bulkOrNull(ballot?.signature || undefined),
+      ]);
+    }),
+  );
+}
+
+export function panelReply({ revision, owner, voters, total, self, grant }: Panel): Reply {
+  return mapOf({
+    revision: integer(revision),
+    owner: bulk(utf8(owner.name)),
+    voters: integer(voters),
+    total: integer(total),
+    self: bulkOrNull(self),
+    threshold: bulkOrNull(grant?.threshold),
+    openers: wordsOf(grant?.openers.map(({ name }) => name)),
+    rules: wordsOf(grant?.rules),
+  });
+}
+
+export const votersReply = (context: CommandContext, { roster }: Panel): Reply =>
+  array(votersOf(context, roster).map(({ name, weight }) => array([bulk(name), integer(weight)])));

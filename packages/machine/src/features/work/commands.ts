@@ -1,0 +1,115 @@
+// The commands for suspended work.
+
+import { deadlineOf, isDeadlineKey } from "../../accounts/deadlines.ts";
+import { SUBJECTS, type Suspension } from "../../accounts/suspensions.ts";
+import { afterArgument, LISTED_MAX, rangedInteger } from "../../base/arguments.ts";
+import { type Arguments, NO_KEYS } from "../../base/command.ts";
+import { DeclaredError } from "../../base/command-error.ts";
+import { errors, shown } from "../../base/errors.ts";
+import { array, bulk, bulkOrNull, integer, type Reply } from "../../base/reply.ts";
+import { isJournal } from "../../keys/projections.ts";
+import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import { discard } from "../../run/release.ts";
+import { moduleOfProjection } from "../../run/table.ts";
+import { type Hook, hookTask, projectionsWhere } from "../../run/upkeep.ts";
+
+const numberArgument = (arg: string): number => rangedInteger(arg, 0, 2 ** 47);
+
+const projectionOf = (context: CommandContext, { subject }: Suspension) =>
+  projectionsWhere(context, ({ id }) => SUBJECTS.projection(id) === subject)[0];
+
+function retry(context: CommandContext, suspension: Suspension): void {
+  const { commands } = context;
+  const { kind, subject } = suspension;
+  const module = commands.modules.find(({ name }) => SUBJECTS.module(name) === subject);
+  const projection = projectionOf(context, suspension);
+  if (isDeadlineKey(subject)) context.deadlines.add(deadlineOf(subject));
+  else if (module !== undefined) {
+    context.budget.checkRoom();
+    const outcome = context.runTask(hookTask(context, module, kind.slice(module.name.length + 1) as Hook));
+    if (outcome.kind !== "done") throw new DeclaredError(outcome.reply);
+  } else if (projection !== undefined)
+    context.databases.visit(projection.database, () => {
+      context.projections.schedule(projection);
+      if (!isJournal(projection)) return;
+      // The journal has lost notes, so it starts again as after a flush.
+      const journal = context.projections.all.find(({ id }) => id === projection.id)!;
+      moduleOfProjection(commands, journal).journals!.onOverflow(context, journal, undefined);
+    });
+}
+
+function drop(context: CommandContext, { kind, number, subject }: Suspension): void {
+  if (!isDeadlineKey(subject)) throw errors.workNotDroppable(number, kind);
+  discard(context, deadlineOf(subject));
+}
+
+/** Returns how many of the numbers were suspended. */
+function resume(context: CommandContext, args: Arguments, act: typeof retry): Reply {
+  const { suspensions } = context;
+  let count = 0;
+  for (const arg of args) {
+    const suspension = suspensions.read(numberArgument(arg));
+    if (suspension === undefined) continue;
+    suspensions.remove(suspension.subject);
+    act(context, suspension);
+    count++;
+  }
+  return integer(count);
+}
+
+function suspensionReply(context: CommandContext, suspension: Suspension): Reply {
+  const { commit, error, kind, number, subject, tenant } = suspension;
+  const name = isDeadlineKey(subject) ? deadlineOf(subject).id : projectionOf(context, suspension)?.name;
+  const fields = {
+    number: integer(number),
+    kind: bulk(kind),
+    subject: bulkOrNull(name && shown(name.replace(/[^ -~]/g, "."))),
+    tenant: bulkOrNull(context.tenants.at(tenant)?.name),
+    commit: integer(commit),
+    error,
+  };
+  return { kind: "map", entries: Object.entries(fields).map(([field, value]) => [bulk(field), value]) };
+}
+
+export const workCommands: CommandFamily = {
+  name: "work",
+  title: "Suspended work",
+  commands: [
+    {
+      name: "WORK.DROP",
+      arity: -2,
+      flags: ["write", "admin", "no-multi"],
+      keys: NO_KEYS,
+      summary:
+        "Removes suspended deadlines without running them, together with their timers, votes or sessions. Returns how many were suspended. Other work can only be retried.",
+      syntax: "WORK.DROP number [number ...]",
+      examples: [{ run: "WORK.DROP 1", reply: "(integer) 0" }],
+      run: (context, args) => resume(context, args, drop),
+    },
+    {
+      name: "WORK.LIST",
+      arity: -1,
+      flags: ["readonly", "admin"],
+      keys: NO_KEYS,
+      summary:
+        "Returns up to 100 units of work that have failed and are suspended, oldest first: number, kind, subject, tenant, commit and error. `AFTER` continues after a number.",
+      syntax: "WORK.LIST [AFTER number]",
+      examples: [{ run: "WORK.LIST", reply: "(empty array)" }],
+      run(context, args) {
+        const found = context.suspensions.list(numberArgument(afterArgument(args) || "0"), LISTED_MAX);
+        return array(found.map((each) => suspensionReply(context, each)));
+      },
+    },
+    {
+      name: "WORK.RETRY",
+      arity: -2,
+      flags: ["write", "admin", "no-multi"],
+      keys: NO_KEYS,
+      summary:
+        "Runs suspended work again. Returns how many units were suspended. Work that fails again is suspended under a new number; the hook of a module returns its error instead.",
+      syntax: "WORK.RETRY number [number ...]",
+      examples: [{ run: "WORK.RETRY 1", reply: "(integer) 0" }],
+      run: (context, args) => resume(context, args, retry),
+    },
+  ],
+};

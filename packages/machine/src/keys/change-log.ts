@@ -1,0 +1,190 @@
+// The change log. Every change of a key gets the next revision and an entry here. A commit writes one record, or
+// several if it changed many keys; the record key is its first revision.
+//
+// Old records are removed by count and by age in log time. A reader that asks for a removed revision gets `compacted`.
+import { type CommitIndex, invariant, type Millis } from "@quorate/core";
+import type { Budget } from "../accounts/budget.ts";
+import type { Meta } from "../accounts/meta.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import type { MachineConfig } from "../base/config.ts";
+import { logKey, tombstoneKey } from "../base/layout.ts";
+import { readU48, sized, Unpacker, varint } from "../base/packing.ts";
+import type { Batch } from "../store/batch.ts";
+
+/** Whether the key existed before and after the change. The index of an effect is its code in records. */
+const EFFECTS = ["changed", "removed", "created"] as const;
+type Effect = (typeof EFFECTS)[number];
+
+interface Change {
+  readonly revision: number;
+  readonly index: CommitIndex;
+  readonly time: Millis;
+  /** The name of the Redis keyspace event: `set`, `del`, `expired`, `lpush`, ... */
+  readonly event: string;
+  /** Empty for `flushall`. */
+  readonly key: ByteString;
+  readonly effect: Effect;
+}
+
+const RECORD_BYTES_MAX = 32 * 1024;
+const COMPACTED_RECORDS = 8;
+/** The fields of a `Change`. */
+const CHANGE_VALUES = 6;
+
+/** Buffers the changes of the current commit until `seal`. */
+export class ChangeLog {
+  /** Called for each change, which its exception undoes. */
+  observer: ((event: string, key: ByteString) => void) | undefined = undefined;
+  readonly #batch: Batch;
+  readonly #budget: Budget;
+  readonly #config: MachineConfig;
+  readonly #meta: Meta;
+  #lines: ByteString[] = [];
+
+  constructor(batch: Batch, budget: Budget, meta: Meta, config: MachineConfig) {
+    this.#budget = budget;
+    this.#batch = batch;
+    this.#meta = meta;
+    this.#config = config;
+  }
+
+  /** Adds a change and returns its revision. */
+  record(event: string, key: ByteString, effect: Effect): number {
+    this.observer?.(event, key);
+    this.#lines.push(varint(EFFECTS.indexOf(effect)) + sized(event) + varint(key.length) + key);
+    return ++this.#meta.revision;
+  }
+
+  /** The position for `rollback`. */
+  get savepoint(): number {
+    return this.#lines.length;
+  }
+
+  rollback(savepoint: number): void {
+    this.#lines.length = savepoint;
+  }
+
+  /**
+   * Up to `limit` changes, starting at revision `from`. Changes of the current commit are not included. If there are
+   * none yet, `next` is `from`.
+   */
+  read(from: number, limit: number): LogPage {
+    const { firstRevision } = this.#meta;
+    const last = this.#meta.revision - this.#lines.length;
+    if (from < firstRevision) return { kind: "compacted", first: firstRevision };
+    if (from > this.#meta.revision + 1) return { kind: "gap", last: this.#meta.revision };
+    const changes: Change[] = [];
+    if (from > last) return { kind: "changes", changes, next: from };
+    for (let first = this.#recordOf(from); first <= last && changes.length < limit; ) {
+      const record = this.#batch.get(logKey(first));
+      invariant(record !== undefined, "the change log has a hole");
+      for (const change of unpackChanges(first, record, this.#budget)) {
+        first++;
+        if (change.revision >= from && changes.length < limit) changes.push(change);
+      }
+    }
+    return { kind: "changes", changes, next: from + changes.length };
+  }
+
+  /** The first revision of the record that contains this one. A reader that follows the commits needs no search. */
+  #recordOf(revision: number): number {
+    if (this.#batch.peek(logKey(revision)) !== undefined) return revision;
+    const [covering] = this.#batch.range({ from: "l", to: logKey(revision), reverse: true, limit: 1 });
+    invariant(covering !== undefined, "the change log has a hole");
+    return readU48(covering[0], 1);
+  }
+
+  /** Writes the changes of the commit and removes old ones. */
+  seal(index: CommitIndex, time: Millis): void {
+    const meta = this.#meta;
+    let revision = meta.revision - this.#lines.length + 1;
+    let records = 0;
+    for (let start = 0; start < this.#lines.length; records++) {
+      let bytes = 0;
+      let end = start;
+      while (end < this.#lines.length && (end === start || bytes < RECORD_BYTES_MAX))
+        bytes += this.#lines[end++]!.length;
+      const count = end - start;
+      const head = varint(count) + varint(index) + varint(time);
+      this.#batch.put(logKey(revision), head + this.#lines.slice(start, end).join(""));
+      revision += count;
+      start = end;
+    }
+    meta.logEntries += this.#lines.length;
+    this.#lines = [];
+    this.#compact(time, COMPACTED_RECORDS + 2 * records);
+  }
+
+  /**
+   * Removes old records, at most a few more than the commit added. A long idle period therefore does not make one
+   * commit slow.
+   */
+  #compact(time: Millis, budget: number): void {
+    const meta = this.#meta;
+    for (; budget > 0 && meta.logEntries > 0; budget--) {
+      const key = logKey(meta.firstRevision);
+      const record = this.#batch.get(key);
+      invariant(record !== undefined, "the change log does not begin where it says");
+      const unpacker = new Unpacker(record);
+      const head = unpackHead(unpacker);
+      const madeAt = head.time > 0 ? head.time : this.#timeFrom(meta.firstRevision + head.count);
+      const tooOld = madeAt < time - this.#config.logAgeMsMax;
+      // A record is removed as a whole, and only if the rest still has `logEntriesMax` entries.
+      if (!tooOld && meta.logEntries - head.count < this.#config.logEntriesMax) return;
+      const first = meta.firstRevision;
+      this.#batch.delete(key);
+      meta.logEntries -= head.count;
+      meta.firstRevision += head.count;
+      for (let revision = first; revision < meta.firstRevision; revision++) {
+        const isRemoval = EFFECTS[unpacker.byte()] === "removed";
+        unpacker.skipSized();
+        if (isRemoval) this.#removeTombstone(unpacker.sized(), revision);
+        else unpacker.skipSized();
+      }
+    }
+  }
+
+  #removeTombstone(key: ByteString, revision: number): void {
+    const tombstone = this.#batch.get(tombstoneKey(key));
+    if (tombstone !== undefined && readU48(tombstone, 0) === revision) this.#batch.delete(tombstoneKey(key));
+  }
+
+  /** The first known log time at or after a revision. The first commits of a cluster have log time 0. */
+  #timeFrom(revision: number): Millis {
+    for (let next = revision; ; ) {
+      const record = this.#batch.get(logKey(next));
+      if (record === undefined) return Number.POSITIVE_INFINITY;
+      const { count, time } = unpackHead(new Unpacker(record));
+      if (time > 0) return time;
+      next += count;
+    }
+  }
+}
+
+type LogPage =
+  | { readonly kind: "changes"; readonly changes: readonly Change[]; readonly next: number }
+  /** The log starts at revision `first`. */
+  | { readonly kind: "compacted"; readonly first: number }
+  /** The cursor is ahead of this state, so it belongs to another history. */
+  | { readonly kind: "gap"; readonly last: number };
+
+function unpackChanges(first: number, record: ByteString, budget: Budget): Change[] {
+  const unpacker = new Unpacker(record);
+  const { count, index, time } = unpackHead(unpacker);
+  budget.unpack(CHANGE_VALUES * count);
+  const changes: Change[] = [];
+  for (let offset = 0; offset < count; offset++) {
+    const effect = EFFECTS[unpacker.byte()]!;
+    const event = unpacker.sized();
+    changes.push({ revision: first + offset, index, time, event, key: unpacker.sized(), effect });
+  }
+  return changes;
+}
+
+function unpackHead(unpacker: Unpacker): {
+  readonly count: number;
+  readonly index: CommitIndex;
+  readonly time: Millis;
+} {
+  return { count: unpacker.varint(), index: unpacker.varint(), time: unpacker.varint() };
+}

@@ -1,0 +1,557 @@
+// The keys: type, expiry, revision of the last change, and content. Every change of a key goes through this module,
+// which updates its revision, the change log, the deadlines, the key count and the projections.
+//
+// A key has a header record. The header of a string contains its value, unless that is large. The header of a collection
+// contains its generation and the roots of its trees. Tree nodes and large values are stored under a generation, so
+// deleting them is one entry in the garbage list.
+//
+// A key is invisible to commands from the commit in which log time reaches its expiry, even if its records still exist.
+// The same applies to a hash whose fields have all expired. A key has one deadline: its expiry, or an earlier one of a field.
+
+import { invariant, type Millis } from "@quorate/core";
+import type { Budget } from "../accounts/budget.ts";
+import type { Deadline, Deadlines } from "../accounts/deadlines.ts";
+import type { Meta } from "../accounts/meta.ts";
+import { NO_USER } from "../accounts/usage.ts";
+import { accessErrors } from "../base/access-errors.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import { Interruption } from "../base/command-error.ts";
+import { databasePrefix, isReserved, isTenant, tenantOf } from "../base/database-names.ts";
+import { wrongType } from "../base/errors.ts";
+import type { KeyType } from "../base/key-types.ts";
+import {
+  generationPrefix,
+  HEADER_KEY_PREFIX_BYTES,
+  headerKey,
+  keyspacePrefix,
+  SMALL_RECORD_BYTES,
+  tombstoneKey,
+} from "../base/layout.ts";
+import { readU48, U48_MAX, u48 } from "../base/packing.ts";
+import { runSteps } from "../base/steps.ts";
+import type { Batch } from "../store/batch.ts";
+import type { ChangeLog } from "./change-log.ts";
+import type { Collection } from "./collection.ts";
+import {
+  CountedIndex,
+  copyNodes,
+  EMPTY_TREE,
+  hasRecords,
+  type NodeStore,
+  nodeKey,
+  type TreeState,
+} from "./counted-index.ts";
+import { FieldExpiries } from "./field-expiries.ts";
+import type { Garbage } from "./garbage.ts";
+import {
+  type Headers,
+  hasScores,
+  type KeyEntry,
+  type LargeBody,
+  secondTree,
+  type Trees,
+  unpackHeader,
+} from "./headers.ts";
+import { afterUses, useOrder } from "./key-uses.ts";
+import { isJournal, type Projections } from "./projections.ts";
+
+/** The types of leases.ts. */
+export const LEASES: ReadonlySet<KeyType> = new Set(["lock", "election", "semaphore"]);
+
+/**
+ * Thrown by a query that reads a deadline which has passed by the wall clock, but not in log time. The replica retries
+ * the query after a commit.
+ */
+export class DeadlinePassed extends Interruption {
+  override readonly name: string = "DeadlinePassed";
+  readonly at: Millis;
+
+  constructor(at: Millis) {
+    super(`a deadline at ${at} has passed by the wall clock only`);
+    this.at = at;
+  }
+}
+
+/** An entry with its value. */
+type LoadedEntry = KeyEntry & { readonly body: ByteString };
+
+/** What a key contains, without its last change and its use. */
+type Content = Omit<KeyEntry, "revision" | "use">;
+
+interface KeyspaceParts {
+  readonly batch: Batch;
+  readonly budget: Budget;
+  readonly headers: Headers;
+  readonly meta: Meta;
+  readonly log: ChangeLog;
+  readonly deadlines: Deadlines;
+  readonly garbage: Garbage;
+  readonly projections: Projections;
+}
+
+/** A longer value is a record of its own. */
+const BODY_BYTES_MAX = 4000;
+/** Such a record is deleted as the only node of a tree. */
+const BODY_NODE = 0;
+/** Bytes that each key adds to the size of the data, besides its name and value. */
+const KEY_BYTES = 64;
+/** A visited entry is usually also copied, compared or returned. */
+const VISIT_STEPS = 3;
+/** Commands hash and compare the members that they visit. */
+const KEY_BYTES_PER_STEP = 128;
+const SORT_STEPS = 6;
+
+const FIELDS_EXPIRED = "hexpired";
+/** To read so many bytes of large nodes counts as the removal of one more expired field. */
+const BYTES_PER_FIELD = 16 * 1024;
+
+/** The latest expiry that records can store, in the year 10889. */
+export const EXPIRE_AT_MAX: Millis = U48_MAX;
+
+export class Keyspace {
+  readonly #batch: Batch;
+  readonly #budget: Budget;
+  readonly #headers: Headers;
+  readonly #meta: Meta;
+  readonly #log: ChangeLog;
+  readonly #deadlines: Deadlines;
+  readonly #garbage: Garbage;
+  readonly #projections: Projections;
+  /** The nodes of all collections. */
+  readonly #nodes: NodeStore = {
+    get: (key) => this.#batch.get(key),
+    put: (key, value) => this.#batch.put(key, value),
+    delete: (key) => this.#batch.delete(key),
+    visit: (keyBytes = 0) => this.#budget.step(VISIT_STEPS + Math.floor(keyBytes / KEY_BYTES_PER_STEP)),
+    sort: () => this.#budget.step(SORT_STEPS),
+    drop: (prefix, node, height) => this.#garbage.add({ kind: "subtree", prefix, node, height }),
+    isLimited: () => isTenant(this.#meta.database) || this.#meta.dataBytesMax > 0,
+  };
+  /** The wall clock of a query; undefined while commits are applied. */
+  wall: Millis | undefined;
+
+  constructor({ batch, budget, headers, meta, log, deadlines, garbage, projections }: KeyspaceParts) {
+    this.#projections = projections;
+    this.#batch = batch;
+    this.#budget = budget;
+    this.#headers = headers;
+    this.#meta = meta;
+    this.#log = log;
+    this.#deadlines = deadlines;
+    this.#garbage = garbage;
+  }
+
+  /** The number of keys, including expired keys that are not removed yet. DBSIZE of Redis counts them too. */
+  get count(): number {
+    return this.#meta.keyCount;
+  }
+
+  /** Throws `DeadlinePassed` in a query if the deadline has passed by the wall clock, but not in log time. */
+  checkDeadline(deadline: Millis): void {
+    if (this.wall !== undefined && deadline > this.#meta.time && deadline <= this.wall)
+      throw new DeadlinePassed(deadline);
+  }
+
+  /** The entry of a key, or undefined if the key is missing. */
+  read(key: ByteString): KeyEntry | undefined {
+    const entry = this.#headers.get(key);
+    return entry && this.#live(key, entry);
+  }
+
+  /** As `read`, with the value. Throws if the key has another type. */
+  readAs(key: ByteString, type: KeyType): LoadedEntry | undefined {
+    const entry = this.read(key);
+    if (entry === undefined) return undefined;
+    if (entry.type !== type) throw wrongType();
+    return typeof entry.body === "string" ? (entry as LoadedEntry) : { ...entry, body: this.bodyOf(entry) };
+  }
+
+  /** The value of an entry. The key must not have changed since `read`. */
+  bodyOf({ body }: KeyEntry): ByteString {
+    if (typeof body === "string") return body;
+    const key = bodyKey(body);
+    // The size is known, so a command that exceeds its budget reads nothing.
+    this.#budget.readOnce(key, body.length);
+    const record = this.#batch.get(key);
+    invariant(record !== undefined, "the record of a large value is missing");
+    return record;
+  }
+
+  readString(key: ByteString): ByteString | undefined {
+    return this.readAs(key, "string")?.body;
+  }
+
+  /** The collection of a key, or undefined if the key is missing. */
+  readCollection(key: ByteString, type: KeyType): Collection | undefined {
+    const entry = this.readAs(key, type);
+    return entry === undefined ? undefined : this.open(entry);
+  }
+
+  /** The collection of a key, or a new one if the key is missing. Call `saveCollection` to store changes. */
+  editCollection(key: ByteString, type: KeyType): Collection {
+    return this.readCollection(key, type) ?? this.newCollection(type);
+  }
+
+  /** An empty collection without a key. */
+  newCollection(type: KeyType): Collection {
+    return this.#collection(type, ++this.#meta.generation, 0, undefined);
+  }
+
+  /** Deletes the nodes of a new collection that gets no key. */
+  discard({ generation }: Collection): void {
+    this.#garbage.add({ kind: "prefix", prefix: generationPrefix(generation) });
+  }
+
+  /** The hash with a tree for the expiries of its fields. The hash keeps that tree, so that no number of a node is used twice. */
+  withExpiries(hash: Collection): Collection & { readonly expiries: FieldExpiries } {
+    const expiries =
+      hash.expiries ?? new FieldExpiries(this.#noting(secondIndex(this.#nodes, hash.generation, undefined)));
+    return { ...hash, expiries };
+  }
+
+  /** The collection of an entry. */
+  open(entry: KeyEntry): Collection {
+    const { type, expireAt, trees } = entry;
+    return this.#collection(type, trees!.generation, expireAt, trees);
+  }
+
+  /**
+   * Stores a collection under a key and logs the change. An empty collection removes the key and logs `emptied` as a
+   * second event. The previous content of the key is deleted.
+   */
+  saveCollection(key: ByteString, collection: Collection, event: string, emptied = "del"): number {
+    const { type, generation, index, scores, expiries, expireAt } = collection;
+    if (index.size === 0 || expiries?.countDue(this.#meta.time) === index.size) {
+      // Redis also emits two events: the change, and the removal of the key.
+      if (this.read(key) === undefined) return this.#meta.revision;
+      this.#log.record(event, this.#nameOf(key), "changed");
+      return this.remove(key, emptied);
+    }
+    const trees = { generation, index: index.save(), scores: scores?.save(), expiries: expiries?.save(index.size) };
+    return this.write(key, { type, body: "", trees, expireAt }, event, false, collection);
+  }
+
+  /** Sets the content of a key and logs the change. The previous collection is deleted, unless it is the same one. */
+  write(key: ByteString, now: Content, event: string, keepsContent = false, edited?: Collection): number {
+    const before = this.#headers.get(key);
+    if (before === undefined) this.checkName(key);
+    const revision = this.#log.record(event, this.#nameOf(key), before === undefined ? "created" : "changed");
+    const { type, expireAt, trees } = now;
+    const body = this.#place(now.body, before?.body);
+    this.#count(type, 1);
+    if (before !== undefined) {
+      this.#count(before.type, -1);
+      this.#release(before, typeof body === "string" ? trees?.generation : body.generation);
+    }
+    this.#meta.dataBytes += keyBytes(key, now) - (before === undefined ? 0 : keyBytes(key, before));
+    this.#moveDeadline(key, before === undefined ? 0 : deadlineOf(before), deadlineOf(now));
+    const isUse = useOrder(this.#meta) !== undefined && event !== FIELDS_EXPIRED;
+    const use = isUse ? afterUses(before?.use, this.#meta.time, 1) : before?.use;
+    const entry = { type, revision, expireAt, body, trees, use };
+    this.#headers.set(key, entry);
+    this.#project(key, before, entry, event, keepsContent, edited);
+    return revision;
+  }
+
+  /** Throws if the change log or a subscriber would take the name for that of a tenant. */
+  checkName(name: ByteString): void {
+    if (isReserved(name) && !isTenant(this.#meta.database)) throw accessErrors.reservedName();
+  }
+
+  /** Counts reads of a key, if it exists. That is no change: the key keeps its revision, and no watch sees it. */
+  touch(key: ByteString, reads: number): void {
+    const entry = this.#headers.get(key);
+    if (entry !== undefined) this.#headers.set(key, { ...entry, use: afterUses(entry.use, this.#meta.time, reads) });
+  }
+
+  /** Writes the record of a large value. Returns the body for the header. */
+  #place(body: KeyEntry["body"], before: KeyEntry["body"] = ""): KeyEntry["body"] {
+    const { length } = body;
+    if (typeof body !== "string" || length <= BODY_BYTES_MAX) return body;
+    // A flush reads the record that it replaces. If that is much larger, the garbage list removes it.
+    const isReplaced = typeof before !== "string" && before.length <= 2 * length;
+    const large = { generation: isReplaced ? before.generation : ++this.#meta.generation, length };
+    this.#batch.put(bodyKey(large), body);
+    return large;
+  }
+
+  writeString(key: ByteString, value: ByteString, event: string, expireAt: Millis = 0): number {
+    return this.write(key, { type: "string", body: value, trees: undefined, expireAt }, event);
+  }
+
+  /** Sets the expiry of an existing key; 0: never. */
+  expire(key: ByteString, at: Millis, event: string): number {
+    const entry = this.#headers.get(key);
+    invariant(entry !== undefined, "a key that is not there got an expiry");
+    return this.write(key, { ...entry, expireAt: at }, event, true);
+  }
+
+  /** Removes an existing key. */
+  remove(key: ByteString, event: string): number {
+    const before = this.#headers.get(key);
+    invariant(before !== undefined, "a key that is not there was removed");
+    const revision = this.#log.record(event, this.#nameOf(key), "removed");
+    this.#release(before);
+    this.#meta.dataBytes -= keyBytes(key, before);
+    this.#moveDeadline(key, deadlineOf(before), 0);
+    this.#headers.set(key, undefined);
+    this.#batch.put(tombstoneKey(this.#nameOf(key)), u48(revision));
+    this.#count(before.type, -1);
+    this.#project(key, before, undefined, event);
+    return revision;
+  }
+
+  /** Moves the content of a key to another key. */
+  rename(key: ByteString, entry: KeyEntry, target: ByteString): void {
+    this.write(target, this.detach(key, entry, "rename_from"), "rename_to");
+  }
+
+  /** Removes a key but not its content, which becomes that of another key. */
+  detach(key: ByteString, entry: KeyEntry, event: string): Content {
+    const revision = this.#log.record(event, this.#nameOf(key), "removed");
+    this.#meta.dataBytes -= keyBytes(key, entry);
+    this.#moveDeadline(key, deadlineOf(entry), 0);
+    this.#headers.set(key, undefined);
+    this.#batch.put(tombstoneKey(this.#nameOf(key)), u48(revision));
+    this.#count(entry.type, -1);
+    this.#project(key, entry, undefined, event);
+    return entry;
+  }
+
+  /** A copy of the entry. The nodes of a collection are copied to a new generation. */
+  duplicate(entry: KeyEntry): KeyEntry {
+    const { trees } = entry;
+    if (trees === undefined) return { ...entry, body: this.bodyOf(entry) };
+    const generation = ++this.#meta.generation;
+    const [from, to] = [generationPrefix(trees.generation), generationPrefix(generation)];
+    copyNodes(this.#nodes, trees.index, `${from}a`, `${to}a`);
+    copyNodes(this.#nodes, secondTree(trees) ?? EMPTY_TREE, `${from}b`, `${to}b`);
+    return { ...entry, trees: { ...trees, generation } };
+  }
+
+  /** Removes all keys in constant time. */
+  flush(): void {
+    // Clients of the change log know this event as the end of all keys.
+    const event = this.#meta.database === 0 || isTenant(this.#meta.database) ? "flushall" : "flushdb";
+    for (const projection of this.#projections.all) if (!isJournal(projection)) this.#projections.drop(projection);
+    const journals = this.#projections.detachJournals();
+    this.#garbage.add({
+      kind: "keyspace",
+      prefix: keyspacePrefix(this.#meta.keyspace),
+      tenant: tenantOf(this.#meta.database),
+    });
+    this.#meta.keyspace = ++this.#meta.generation;
+    this.#headers.use(this.#meta.keyspace);
+    this.#meta.keyCount = 0;
+    this.#meta.leaseCount = 0;
+    this.#meta.dataBytes = 0;
+    this.#meta.flushRevision = this.#log.record(event, this.#nameOf(""), "removed");
+    this.#projections.attachJournals(journals);
+  }
+
+  #project(
+    key: ByteString,
+    before: KeyEntry | undefined,
+    entry: KeyEntry | undefined,
+    event: string,
+    keepsContent = false,
+    edited?: Collection,
+  ): void {
+    if (this.#meta.projections.size === 0) return;
+    const kind = keepsContent ? "expiry" : event === FIELDS_EXPIRED ? "fields" : "content";
+    this.#projections.report({ key, before, entry, kind, event, edited });
+  }
+
+  /** Journals need the changed elements. */
+  #noting(tree: CountedIndex): CountedIndex {
+    if (this.#meta.projections.size > 0 && this.#projections.all.some(isJournal)) tree.edits = [];
+    return tree;
+  }
+
+  /** In the change log. */
+  #nameOf(key: ByteString): ByteString {
+    return databasePrefix(this.#meta.database) + key;
+  }
+
+  #count(type: KeyType, by: 1 | -1): void {
+    this.#meta.keyCount += by;
+    if (LEASES.has(type)) this.#meta.leaseCount += by;
+  }
+
+  /** Deletes a flushed header and what it owns. The garbage collector calls this for each header. */
+  releaseFlushed(storeKey: ByteString, record: ByteString, tenant: number): void {
+    const header = unpackHeader(record);
+    this.#headers.forget(storeKey, header);
+    this.#release(header);
+    const at = deadlineOf(header);
+    if (at !== 0) this.#deadlines.remove(expiryOf(tenant, storeKey, at));
+  }
+
+  /**
+   * Removes the key of a due deadline, or some of its fields. If expired fields remain, the key stays due. Returns the work, which
+   * ends at `workMax`: the number of removed fields, and more if they were large.
+   */
+  expireDue(deadline: Deadline, workMax: number): number {
+    const key = deadline.id.slice(HEADER_KEY_PREFIX_BYTES - 1);
+    const entry = this.#headers.get(key);
+    if (entry === undefined || deadlineOf(entry) !== deadline.at || this.#live(key, entry) === undefined) return 0;
+    this.#deadlines.add(deadline);
+    return workMax > 0 ? this.#expireFields(key, entry, workMax) : 0;
+  }
+
+  #expireFields(key: ByteString, { type, expireAt, trees }: KeyEntry, workMax: number): number {
+    let work = 0;
+    const get = (node: ByteString): ByteString | undefined => {
+      const record = this.#batch.get(node);
+      if (record !== undefined && record.length > SMALL_RECORD_BYTES)
+        work += Math.ceil(record.length / BYTES_PER_FIELD);
+      return record;
+    };
+    const hash = this.#collection(type, trees!.generation, expireAt, trees, { ...this.#nodes, get });
+    do {
+      const field = hash.expiries!.firstDue(this.#meta.time);
+      if (field === undefined) break;
+      hash.expiries!.delete(field);
+      hash.index.delete(field);
+    } while (++work < workMax);
+    this.saveCollection(key, hash, FIELDS_EXPIRED);
+    return work;
+  }
+
+  /** The revision at which a missing key was removed; 0 if the change log no longer covers it. */
+  removedAt(key: ByteString): number {
+    this.checkName(key);
+    const tombstone = this.#batch.get(tombstoneKey(this.#nameOf(key)));
+    const { flushRevision, swapRevision } = this.#meta;
+    return Math.max(tombstone === undefined ? 0 : readU48(tombstone, 0), flushRevision, swapRevision);
+  }
+
+  /** Whether the key has changed after a revision. Returns true if the change log no longer covers the revision. */
+  changedSince(key: ByteString, revision: number, wasMissing = false): boolean {
+    this.checkName(key);
+    if (this.#meta.swapRevision > revision) return true;
+    const entry = this.read(key);
+    // A hash that is due has lost fields, although its revision does not show it yet.
+    if (entry !== undefined) return entry.revision > revision || this.#hasPassed(deadlineOf(entry));
+    // FLUSHALL writes no record for each key. It counts as a change of every key that existed.
+    if (!wasMissing && this.#meta.flushRevision > revision) return true;
+    const tombstone = this.#batch.get(tombstoneKey(this.#nameOf(key)));
+    if (tombstone !== undefined) return readU48(tombstone, 0) > revision;
+    return this.#meta.firstRevision > revision + 1;
+  }
+
+  /**
+   * Reads at least `count` keys, if there are as many, from a position on. Returns those that have not expired, and the
+   * position of the next key. A position is the first six bytes of a key's hash as a number. All keys with the same
+   * position are returned together.
+   */
+  scan(position: number, count: number): { readonly keys: readonly [ByteString, KeyEntry][]; readonly next: number } {
+    runSteps(this.#headers.record());
+    const prefix = keyspacePrefix(this.#meta.keyspace);
+    const to = keyspacePrefix(this.#meta.keyspace + 1);
+    const keys: [ByteString, KeyEntry][] = [];
+    let from = prefix + u48(position);
+    let seen = 0;
+    let last = -1;
+    for (;;) {
+      const limit = Math.max(16, Math.min(count + 1 - seen, 1024));
+      const page = this.#batch.range({ from, to, limit });
+      for (const [storeKey, record] of page) {
+        const at = readU48(storeKey, 7);
+        if (seen >= count && at !== last) return { keys, next: at };
+        seen++;
+        last = at;
+        const key = storeKey.slice(HEADER_KEY_PREFIX_BYTES);
+        const entry = this.#live(key, unpackHeader(record), false);
+        if (entry !== undefined) keys.push([key, entry]);
+      }
+      if (page.length < limit) return { keys, next: 0 };
+      from = `${page.at(-1)![0]}\0`;
+    }
+  }
+
+  #collection(
+    type: KeyType,
+    generation: number,
+    expireAt: Millis,
+    trees: Trees | undefined,
+    nodes = this.#nodes,
+  ): Collection {
+    const prefix = generationPrefix(generation);
+    const index = new CountedIndex(nodes, `${prefix}a`, trees?.index, type === "hash" || type === "set");
+    const scores = hasScores(type) ? secondIndex(nodes, generation, trees?.scores) : undefined;
+    const expiries =
+      trees?.expiries && new FieldExpiries(this.#noting(secondIndex(nodes, generation, trees.expiries.tree)));
+    this.#noting(scores ?? index);
+    return { type, generation, expireAt, index, scores, expiries };
+  }
+
+  /**
+   * The entry, unless its expiry, or that of its last field, has passed in log time. While commits are applied, such a key is
+   * removed at once.
+   */
+  #live(key: ByteString, entry: KeyEntry, removing = true): KeyEntry | undefined {
+    const end = earlier(entry.expireAt, entry.trees?.expiries?.last ?? 0);
+    if (end === 0) return entry;
+    if (!this.#hasPassed(end)) {
+      this.checkDeadline(end);
+      return entry;
+    }
+    if (!removing || this.wall !== undefined) return undefined;
+    const hasExpired = end === entry.expireAt;
+    if (!hasExpired) this.#log.record(FIELDS_EXPIRED, this.#nameOf(key), "changed");
+    this.remove(key, hasExpired ? "expired" : "del");
+    return undefined;
+  }
+
+  #hasPassed(deadline: Millis): boolean {
+    return deadline !== 0 && deadline <= this.#meta.time;
+  }
+
+  /** Deletes a large value or the nodes of a collection, unless their generation is `kept`. */
+  #release({ body, trees }: KeyEntry, kept?: number): void {
+    if (typeof body !== "string" && body.generation !== kept)
+      this.#nodes.drop(generationPrefix(body.generation), BODY_NODE, 0);
+    if (trees === undefined || trees.generation === kept) return;
+    const second = secondTree(trees);
+    if (!hasRecords(trees.index) && (second === undefined || !hasRecords(second))) return;
+    this.#garbage.add({ kind: "prefix", prefix: generationPrefix(trees.generation) });
+  }
+
+  #moveDeadline(key: ByteString, from: Millis, to: Millis): void {
+    if (from === to) return;
+    const [tenant, storeKey] = [tenantOf(this.#meta.database), headerKey(this.#meta.keyspace, key)];
+    if (from !== 0) this.#deadlines.remove(expiryOf(tenant, storeKey, from));
+    if (to !== 0) this.#deadlines.add(expiryOf(tenant, storeKey, to));
+  }
+}
+
+/** The kind of the deadline of a key. */
+export const EXPIRY = "keys.expiry";
+
+/** The id begins with the keyspace. */
+const expiryOf = (tenant: number, storeKey: ByteString, at: Millis): Deadline => ({
+  tenant,
+  owner: NO_USER,
+  kind: EXPIRY,
+  at,
+  id: storeKey.slice(1),
+});
+
+const bodyKey = ({ generation }: LargeBody): ByteString => nodeKey(generationPrefix(generation), BODY_NODE);
+
+const secondIndex = (nodes: NodeStore, generation: number, state: TreeState | undefined): CountedIndex =>
+  new CountedIndex(nodes, `${generationPrefix(generation)}b`, state);
+
+/** 0 stands for never. */
+const earlier = (one: Millis, other: Millis): Millis => (one === 0 || (other !== 0 && other < one) ? other : one);
+
+const deadlineOf = ({ expireAt, trees }: Content): Millis => earlier(expireAt, trees?.expiries?.first ?? 0);
+
+/** What a key adds to the size of the data. */
+export const keyBytes = (key: ByteString, content: Content): number => KEY_BYTES + key.length + valueBytes(content);
+
+/** Size of a value: that of a string, or of all entries of a collection. */
+function valueBytes({ body, trees }: Content): number {
+  return trees === undefined ? body.length : trees.index.bytes + (secondTree(trees)?.bytes ?? 0);
+}

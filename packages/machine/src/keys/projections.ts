@@ -1,0 +1,457 @@
+// A projection is a set of records that a module derives from some keys, such as a search index. The module learns of each change of
+// these keys inside the command that makes it, so undo covers both.
+//
+// A projection belongs to a keyspace: a flush removes it, SWAPDB moves it, and each tenant has its own. Its records count as data of
+// the database. The definitions are also in `meta`, so a change of a key without a projection reads no record.
+//
+// Work that does not fit into a command is scheduled, and runs after the commands of a commit (run/upkeep.ts).
+//
+// A journal is a projection of the keys of all types, such as a feed. It has no records. Instead it leaves notes, which the module gets
+// back at the end of the commit, unless their command was undone. A journal stays with the number of its database after a flush or SWAPDB.
+//
+// A journal with an `output` is passive: it cannot make a command fail. It has a meter of its own, and the entries of
+// its output count neither for `maxmemory` nor for the quota of a tenant.
+//
+//   d d keyspace id         module, name, type, prefixes, the time of scheduled work, and the output and state of a journal
+//   d r keyspace id         size of the records
+//   d r keyspace id key     record
+
+import type { Millis } from "@quorate/core";
+import type { StepLimits } from "../access/step-limits.ts";
+import type { Budget, Cost } from "../accounts/budget.ts";
+import type { Meta, Projection } from "../accounts/meta.ts";
+import { SUBJECTS, type Suspensions } from "../accounts/suspensions.ts";
+import type { Tenants } from "../accounts/tenants.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import type { Range } from "../base/byte-tree.ts";
+import type { MachineConfig } from "../base/config.ts";
+import { endOf } from "../base/layout.ts";
+import { packList, readU48, sized, Unpacker, u48, varint } from "../base/packing.ts";
+import { NO_MEMBER } from "../cluster/allowances.ts";
+import type { Batch } from "../store/batch.ts";
+import { type Entry, pagesOf, type StoreReader } from "../store/store.ts";
+import type { Collection } from "./collection.ts";
+import type { TreeEdit } from "./counted-index.ts";
+import type { Garbage } from "./garbage.ts";
+import type { KeyEntry } from "./headers.ts";
+
+export const isJournal = ({ type }: Projection): boolean => type === "all";
+
+/** What the keyspace knows about a change. */
+interface Report extends Pick<ProjectedChange, "key" | "entry" | "kind"> {
+  readonly before: KeyEntry | undefined;
+  readonly event: string;
+  /** The collection that a command has saved. */
+  readonly edited: Collection | undefined;
+}
+
+/** For a journal. `edits` lead from `before` to `entry`; they are undefined if the key has got another value as a whole. */
+export interface JournalChange extends Omit<Report, "edited"> {
+  /** Of the tree with the elements: in a sorted set and a stream, the second one. */
+  readonly edits: readonly TreeEdit[] | undefined;
+}
+
+export interface Note {
+  readonly words: readonly ByteString[];
+  /** Equal for the notes of one transaction. */
+  readonly transaction: number;
+  /** The size of the journal's notes in this commit, up to this one. */
+  readonly total: number;
+}
+
+/** `entry` is undefined if the key is gone, or has another type now. */
+export interface ProjectedChange {
+  readonly projection: Projection;
+  readonly key: ByteString;
+  readonly entry: KeyEntry | undefined;
+  /** `expiry`: only the expiry of the key has changed. `fields`: expired fields of a hash were removed. */
+  readonly kind: "content" | "expiry" | "fields";
+  /** For a key that is gone. The module schedules larger work, so that a command can remove any key. */
+  readonly stepsMax: number;
+}
+
+export interface ProjectionCensus {
+  readonly count: number;
+  readonly bytes: number;
+}
+
+interface ProjectionParts {
+  readonly batch: Batch;
+  readonly budget: Budget;
+  readonly config: MachineConfig;
+  readonly garbage: Garbage;
+  readonly meta: Meta;
+  readonly stepLimits: StepLimits;
+  readonly suspensions: Suspensions;
+  readonly tenants: Tenants;
+}
+
+const DEFINITIONS = "dd";
+/** To pack and unpack the state of a journal. The table of all projections is copied too. */
+const KEEP_STEPS = 40;
+/** For each journal at a flush. The command pays them: a flush takes so few steps that a script could repeat it for a minute. */
+const DETACH_STEPS = 4;
+const NOTE_STEPS = 12;
+const NOTE_WORD_BYTES = 2;
+const NONE: readonly Projection[] = [];
+const PREFIXES_PER_STEP = 16;
+/** Bytes that each record adds to the size of the data, besides its key and value. */
+const RECORD_BYTES = 24;
+/** For the removal of one key from all projections: this share of the steps that a command has left, and at most those of a commit. */
+const REMOVAL_SHARE = 1 / 4;
+/**
+ * The nth journal of a database has 1/n of these shares of a command's limits, so a later journal takes nothing from an earlier one.
+ * One change may use half of what is left.
+ */
+const PASSIVE_STEPS_SHARE = 1 / 2;
+const PASSIVE_BYTES_SHARE = 1 / 4;
+/** If the journals of a tenant have used up their steps, each has these, and 1/n of the steps that the command has used. */
+const PASSIVE_STEPS_MIN = 64;
+const OVERFLOW_STEPS = 100;
+
+const definitionKey = (keyspace: number, id: number): ByteString => DEFINITIONS + u48(keyspace) + u48(id);
+const recordsPrefix = (keyspace: number, id: number): ByteString => `dr${u48(keyspace)}${u48(id)}`;
+
+export const isDue = ({ dueAt }: Projection, time: Millis): boolean => dueAt !== 0 && dueAt <= time;
+
+export class Projections {
+  /** Returns its work in steps. */
+  onChange: (change: ProjectedChange) => number = () => 0;
+  onJournalChange: (journal: Projection, change: JournalChange | undefined) => number = () => 0;
+  onJournalOverflow: Projections["onJournalChange"] = () => 0;
+  /** Grows between transactions. Its value differs between replicas. */
+  transaction = 0;
+  /** The sum of these results in this process, without work that was undone. Only a difference is the same on all replicas. */
+  steps = 0;
+  #notes = new Map<number, Note[]>();
+  /** For each note, the list that contains it. */
+  readonly #noteOrder: Note[][] = [];
+  readonly #parts: ProjectionParts;
+  /** At the end of the last commit. */
+  #sealed: Meta["projections"];
+
+  constructor(parts: ProjectionParts) {
+    this.#parts = parts;
+    const byKeyspace = new Map<number, Projection[]>();
+    for (const page of pagesOf(parts.batch, DEFINITIONS, endOf(DEFINITIONS)))
+      for (const [key, record] of page) {
+        const keyspace = readU48(key, DEFINITIONS.length);
+        byKeyspace.set(keyspace, [...(byKeyspace.get(keyspace) ?? []), unpack(record)]);
+      }
+    parts.meta.projections = this.#sealed = byKeyspace;
+  }
+
+  /** Those of the current database, oldest first. */
+  get all(): readonly Projection[] {
+    const { keyspace, projections } = this.#parts.meta;
+    return projections.get(keyspace) ?? NONE;
+  }
+
+  /**
+   * Expiry, scheduled work and eviction each stop after so many steps for projections, and continue in the
+   * next commit. They also get the steps that the commit has used for projections, so that they keep up with any load.
+   */
+  get stepsPerCommit(): number {
+    return Math.ceil(this.#parts.config.stepsPerCommit / 10);
+  }
+
+  /** The log time of the earliest scheduled work; `Infinity` if there is none. */
+  get dueAt(): Millis {
+    let earliest = Number.POSITIVE_INFINITY;
+    for (const all of this.#parts.meta.projections.values())
+      for (const { dueAt } of all) if (dueAt !== 0 && dueAt < earliest) earliest = dueAt;
+    return earliest;
+  }
+
+  get census(): ProjectionCensus {
+    const { batch, meta } = this.#parts;
+    const sizes = [...meta.projections].flatMap(([keyspace, all]) =>
+      all.filter((each) => !isJournal(each)).map(({ id }) => sizeIn(batch.peek(recordsPrefix(keyspace, id)))),
+    );
+    return { count: sizes.length, bytes: sizes.reduce((sum, bytes) => sum + bytes, 0) };
+  }
+
+  /** The module limits the number of its projections and the size of their definitions. It also adds the keys that exist already. */
+  create(definition: Omit<Projection, "id" | "dueAt">): Projection {
+    const projection = { ...definition, id: ++this.#parts.meta.generation, dueAt: 0 };
+    this.#write(projection);
+    this.#replace([...this.all, projection]);
+    return projection;
+  }
+
+  /** The hook `onProjectionDue` runs once when log time has reached `at`, or an earlier time that is scheduled already. */
+  schedule({ id }: Projection, at: Millis = this.#parts.meta.time): void {
+    const projection = this.all.find((each) => each.id === id)!;
+    if (projection.dueAt === 0 || projection.dueAt > at) this.#update({ ...projection, dueAt: Math.max(1, at) });
+  }
+
+  /** Ends the schedule of a projection if it is due, and returns the projection then. */
+  takeDue(id: number): Projection | undefined {
+    const projection = this.all.find((each) => each.id === id);
+    if (projection === undefined || !isDue(projection, this.#parts.meta.time)) return undefined;
+    this.#update({ ...projection, dueAt: 0 });
+    return projection;
+  }
+
+  /** The command pays for the note as for a record. */
+  note({ id }: Projection, words: readonly ByteString[]): number {
+    const { budget } = this.#parts;
+    let bytes = 0;
+    for (const word of words) bytes += word.length + NOTE_WORD_BYTES;
+    budget.write(bytes);
+    budget.step(words.length >>> 1);
+    if (budget.countsGrowth) budget.grownBytes += bytes;
+    let notes = this.#notes.get(id);
+    if (notes === undefined) this.#notes.set(id, (notes = []));
+    notes.push({ words, transaction: this.transaction, total: (notes.at(-1)?.total ?? 0) + bytes });
+    this.#noteOrder.push(notes);
+    return NOTE_STEPS + words.length + (bytes >>> 7);
+  }
+
+  /** The notes of a journal in this commit. */
+  notesOf({ id }: Projection): readonly Note[] {
+    return this.#notes.get(id) ?? [];
+  }
+
+  /** The position for `undoNotes`. */
+  get noteCount(): number {
+    return this.#noteOrder.length;
+  }
+
+  undoNotes(count: number): void {
+    while (this.#noteOrder.length > count) this.#noteOrder.pop()!.pop();
+  }
+
+  /** The notes of this commit by the id of their journal. */
+  takeNotes(): ReadonlyMap<number, readonly Note[]> {
+    const notes = this.#notes;
+    this.#notes = new Map();
+    this.#noteOrder.length = 0;
+    return notes;
+  }
+
+  /** Replaces the state of a journal. */
+  keep({ id }: Projection, state: ByteString): void {
+    const { budget, meta } = this.#parts;
+    budget.step(KEEP_STEPS + (meta.projections.size >>> 3) + (state.length >>> 6));
+    this.#update({ ...this.all.find((each) => each.id === id)!, state });
+  }
+
+  /** So many bytes of the output of a passive journal do not count as data. The number follows if the stream shrinks. */
+  exempt({ id }: Projection, bytes: number): void {
+    const journal = this.all.find((each) => each.id === id)!;
+    const { output } = journal;
+    if (output === undefined || output.bytes === bytes) return;
+    this.#parts.meta.dataBytes -= bytes - output.bytes;
+    this.#update({ ...journal, output: { ...output, bytes } });
+  }
+
+  /**
+   * The size that the output of a journal may have. The outputs share room of their own, as large as `maxmemory` and as the quota of a
+   * tenant. An output also gets an equal share that others have filled; they shrink with their next notes. Until then, the room is doubled.
+   */
+  roomOf({ id, output }: Projection): number {
+    if (output === undefined) return Infinity;
+    const { meta, tenants } = this.#parts;
+    const room = (limit: number, lists: Iterable<readonly Projection[]>): number => {
+      if (limit === 0) return Infinity;
+      let [left, count] = [limit, 1];
+      for (const all of lists)
+        for (const other of all) {
+          if (other.output === undefined || other.id === id) continue;
+          left -= other.output.bytes;
+          count++;
+        }
+      return Math.max(0, left, Math.min(Math.floor(limit / count), left + limit));
+    };
+    const quota = tenants.at(meta.database)?.bytes ?? 0;
+    return Math.min(room(quota, [this.all]), room(meta.dataBytesMax, meta.projections.values()));
+  }
+
+  /** Call it before the current database gets another keyspace, and `attachJournals` afterwards. The outputs must be gone by then. */
+  detachJournals(): readonly Projection[] {
+    const journals = this.all.filter(isJournal);
+    if (journals.length === 0) return journals;
+    const { budget, meta } = this.#parts;
+    budget.step(DETACH_STEPS * journals.length + (meta.projections.size >>> 1));
+    this.#replace(this.all.filter((each) => !isJournal(each)));
+    return journals.map((each) => (each.output?.bytes ? { ...each, output: { ...each.output, bytes: 0 } } : each));
+  }
+
+  attachJournals(journals: readonly Projection[]): void {
+    if (journals.length > 0) this.#replace([...this.all, ...journals].sort((one, other) => one.id - other.id));
+    for (const [at, journal] of journals.entries()) this.steps += this.#tell(journal, at + 1, undefined);
+  }
+
+  #update(projection: Projection): void {
+    this.#write(projection);
+    this.#replace(this.all.map((each) => (each.id === projection.id ? projection : each)));
+  }
+
+  /** Later commits delete the records. */
+  drop(projection: Projection): void {
+    const { batch, garbage, meta, suspensions } = this.#parts;
+    suspensions.remove(SUBJECTS.projection(projection.id));
+    meta.dataBytes += (projection.output?.bytes ?? 0) - this.open(projection).bytes;
+    if (!isJournal(projection)) batch.delete(definitionKey(meta.keyspace, projection.id));
+    garbage.add({ kind: "prefix", prefix: recordsPrefix(meta.keyspace, projection.id) });
+    this.#replace(this.all.filter(({ id }) => id !== projection.id));
+  }
+
+  open({ id }: Projection): ProjectionRecords {
+    return new ProjectionRecords(this.#parts, recordsPrefix(this.#parts.meta.keyspace, id));
+  }
+
+  /** The keyspace calls it after each change. */
+  report(report: Report): void {
+    const { key, before, entry, kind } = report;
+    let change: JournalChange | undefined;
+    const { budget, config } = this.#parts;
+    const removalEnd = this.steps + Math.min(config.stepsPerCommit, Math.floor(REMOVAL_SHARE * budget.steps));
+    let compared = 0;
+    let journals = 0;
+    for (const projection of this.all) {
+      const { output, prefixes, type } = projection;
+      if (type !== "all" && type !== before?.type && type !== entry?.type) continue;
+      if (type === "all") journals++;
+      else compared += prefixes.length;
+      if (output?.key === key) this.exempt(projection, Math.min(output.bytes, entry?.trees?.scores?.bytes ?? 0));
+      if (output?.key === key || !prefixes.some((prefix) => key.startsWith(prefix))) continue;
+      if (type === "all") {
+        this.steps += this.#tell(projection, journals, (change ??= journalChange(report)));
+        continue;
+      }
+      const covered = entry?.type === type ? entry : undefined;
+      this.steps += this.onChange({ projection, key, entry: covered, kind, stepsMax: removalEnd - this.steps });
+    }
+    this.steps += Math.floor(compared / PREFIXES_PER_STEP);
+    budget.step(Math.floor(compared / PREFIXES_PER_STEP));
+  }
+
+  /** `rank` counts the journals of the database from 1. */
+  #tell(journal: Projection, rank: number, change: JournalChange | undefined): number {
+    const { budget, meta } = this.#parts;
+    if (journal.output === undefined) return this.onJournalChange(journal, change);
+    const { noteCount } = this;
+    const { projections } = meta;
+    const steps = budget.runPassive(rank, this.#workLeft(rank), () => this.onJournalChange(journal, change));
+    if (steps !== undefined) return steps;
+    this.undoNotes(noteCount);
+    meta.projections = projections;
+    return budget.runPassive(0, undefined, () => {
+      budget.step(OVERFLOW_STEPS);
+      return OVERFLOW_STEPS + this.onJournalOverflow(journal, change);
+    })!;
+  }
+
+  #workLeft(rank: number): Cost {
+    const { budget, config, meta, stepLimits, tenants } = this.#parts;
+    const used = budget.usedByJournal(rank);
+    let steps = ((PASSIVE_STEPS_SHARE * stepLimits.ofCluster(NO_MEMBER)) / rank - used.steps) / 2;
+    if (budget.isInCommand && tenants.journalsReadyAt > meta.time)
+      steps = Math.min(steps, PASSIVE_STEPS_MIN + budget.ownSteps / rank - used.steps);
+    const bytes = ((PASSIVE_BYTES_SHARE * config.recordBytesPerCommand) / rank - used.bytes) / 2;
+    return { steps: Math.max(0, Math.floor(steps)), bytes: Math.floor(bytes) };
+  }
+
+  /** Ends a commit. Journals get their records only now, so that no command pays for them. */
+  seal(): void {
+    const { batch, meta } = this.#parts;
+    const [before, after] = [this.#sealed, meta.projections];
+    if (before === after) return;
+    this.#sealed = after;
+    for (const keyspace of new Set([...before.keys(), ...after.keys()])) {
+      const [old = NONE, all = NONE] = [before.get(keyspace), after.get(keyspace)];
+      if (old === all) continue;
+      for (const { id } of old.filter(isJournal))
+        if (!all.some((each) => each.id === id)) batch.delete(definitionKey(keyspace, id));
+      for (const journal of all.filter(isJournal))
+        if (!old.includes(journal)) batch.put(definitionKey(keyspace, journal.id), pack(journal));
+    }
+  }
+
+  #write(projection: Projection): void {
+    const { batch, meta } = this.#parts;
+    if (!isJournal(projection)) batch.put(definitionKey(meta.keyspace, projection.id), pack(projection));
+  }
+
+  /** Savepoints keep the previous map. */
+  #replace(all: readonly Projection[]): void {
+    const { meta } = this.#parts;
+    const byKeyspace = new Map(meta.projections);
+    if (all.length > 0) byKeyspace.set(meta.keyspace, all);
+    else byKeyspace.delete(meta.keyspace);
+    meta.projections = byKeyspace;
+  }
+}
+
+/** Takes the edits, because a command can save a collection again. */
+function journalChange({ key, before, entry, kind, event, edited }: Report): JournalChange {
+  let edits = kind === "expiry" ? [] : (edited?.scores ?? edited?.index)?.edits?.splice(0);
+  for (const field of edited?.expiries?.takeEdited() ?? []) edits?.push({ kind: "key", key: field });
+  if (before?.trees === undefined || before.trees.generation !== entry?.trees?.generation) edits = undefined;
+  return { key, before, entry, kind, event, edits };
+}
+
+/** The records of one projection. A key is not empty, and has room for 1,486 bytes. Call `save` after the last write. */
+export class ProjectionRecords implements StoreReader {
+  readonly #parts: ProjectionParts;
+  readonly #prefix: ByteString;
+  #growth = 0;
+
+  constructor(parts: ProjectionParts, prefix: ByteString) {
+    this.#parts = parts;
+    this.#prefix = prefix;
+  }
+
+  get bytes(): number {
+    return sizeIn(this.#parts.batch.get(this.#prefix));
+  }
+
+  get(key: ByteString): ByteString | undefined {
+    return this.#parts.batch.get(this.#prefix + key);
+  }
+
+  range({ from, to, ...rest }: Range): Entry[] {
+    const prefix = this.#prefix;
+    return this.#parts.batch
+      .range({ ...rest, from: prefix + from, to: to === undefined ? endOf(prefix) : prefix + to })
+      .map(([key, value]) => [key.slice(prefix.length), value]);
+  }
+
+  /** `undefined` deletes the record. */
+  set(key: ByteString, value: ByteString | undefined): void {
+    const { batch } = this.#parts;
+    const storeKey = this.#prefix + key;
+    const before = batch.peek(storeKey);
+    if (before === value) return;
+    const bytesOf = (record: ByteString | undefined): number =>
+      record === undefined ? 0 : RECORD_BYTES + key.length + record.length;
+    this.#growth += bytesOf(value) - bytesOf(before);
+    if (value === undefined) batch.delete(storeKey);
+    else batch.put(storeKey, value);
+  }
+
+  save(): void {
+    if (this.#growth === 0) return;
+    this.#parts.batch.put(this.#prefix, varint(this.bytes + this.#growth));
+    this.#parts.meta.dataBytes += this.#growth;
+    this.#growth = 0;
+  }
+}
+
+const sizeIn = (record: ByteString | undefined): number => (record === undefined ? 0 : new Unpacker(record).varint());
+
+function pack({ id, module, name, type, prefixes, dueAt, output, state = "" }: Projection): ByteString {
+  const common = varint(id) + sized(module) + sized(name) + sized(type) + packList(prefixes) + varint(dueAt);
+  return type === "all" ? common + sized(output?.key ?? "") + varint(output?.bytes ?? 0) + state : common;
+}
+
+function unpack(record: ByteString): Projection {
+  const from = new Unpacker(record);
+  const [id, module, name, type] = [from.varint(), from.sized(), from.sized(), from.sized() as Projection["type"]];
+  const common = { id, module, name, type, prefixes: from.list(), dueAt: from.varint() };
+  if (type !== "all") return common;
+  const output = { key: from.sized(), bytes: from.varint() };
+  return { ...common, output: output.key === "" ? undefined : output, state: from.rest() };
+}

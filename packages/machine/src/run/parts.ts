@@ -1,0 +1,124 @@
+// The parts of the kernel that modules use. None of them knows a feature, and none writes a record that no owner pays for.
+
+import { LEVEL_MAX } from "@quorate/core";
+import { Guard } from "../access/guard.ts";
+import { Owners } from "../access/owners.ts";
+import { StepLimits } from "../access/step-limits.ts";
+import { Users } from "../access/users.ts";
+import { Budget } from "../accounts/budget.ts";
+import { Deadlines } from "../accounts/deadlines.ts";
+import { LimitedBatch } from "../accounts/limited-batch.ts";
+import type { Meta } from "../accounts/meta.ts";
+import { unpackMeta } from "../accounts/meta.ts";
+import { Suspensions } from "../accounts/suspensions.ts";
+import { Tenants } from "../accounts/tenants.ts";
+import { UsageTable } from "../accounts/usage.ts";
+import type { Message } from "../base/command.ts";
+import type { MachineConfig } from "../base/config.ts";
+import { META_KEY } from "../base/layout.ts";
+import { Allowances } from "../cluster/allowances.ts";
+import { Levels } from "../cluster/levels.ts";
+import type { Cluster } from "../cluster/members.ts";
+import { Members, SOLO_CLUSTER } from "../cluster/members.ts";
+import { ChangeLog } from "../keys/change-log.ts";
+import { Databases } from "../keys/databases.ts";
+import { Flusher } from "../keys/flusher.ts";
+import { Garbage } from "../keys/garbage.ts";
+import { Headers } from "../keys/headers.ts";
+import { Keyspace } from "../keys/keyspace.ts";
+import { Projections } from "../keys/projections.ts";
+import { Savepoints } from "../keys/savepoints.ts";
+import type { Batch } from "../store/batch.ts";
+import type { Digests } from "../store/digests.ts";
+import { RecordCache } from "../store/record-cache.ts";
+import type { Store } from "../store/store.ts";
+
+export interface KernelParts {
+  readonly config: MachineConfig;
+  readonly digests: Digests;
+
+  readonly budget: Budget;
+  readonly meta: Meta;
+  readonly deadlines: Deadlines;
+  readonly suspensions: Suspensions;
+  readonly tenants: Tenants;
+
+  readonly members: Members;
+  readonly levels: Levels;
+  readonly allowances: Allowances;
+
+  readonly users: Users;
+  readonly guard: Guard;
+  readonly owners: Owners;
+  readonly stepLimits: StepLimits;
+
+  readonly keys: Keyspace;
+  readonly headers: Headers;
+  readonly databases: Databases;
+  readonly log: ChangeLog;
+  readonly projections: Projections;
+  readonly garbage: Garbage;
+  readonly savepoints: Savepoints;
+}
+
+/** With the parts that only the machine and its runners use. */
+export interface OpenParts extends KernelParts {
+  readonly batch: Batch;
+  readonly usage: UsageTable;
+  readonly flusher: Flusher;
+  /** Of this commit, for subscribers. */
+  readonly messages: Message[];
+}
+
+/** `cacheBytes` limits the memory for records that the store also has. */
+export function openParts(
+  store: Store,
+  digests: Digests,
+  config: MachineConfig,
+  cacheBytes: number,
+  cluster: Cluster = SOLO_CLUSTER,
+): OpenParts {
+  const cache = new RecordCache(store, cacheBytes / 4, config.readBytesPerCommit);
+  const budget = new Budget(config);
+  const batch = new LimitedBatch(cache, budget);
+  const meta = unpackMeta(store.get(META_KEY));
+  const suspensions = new Suspensions(batch, meta);
+  const deadlines = new Deadlines(batch, suspensions);
+  const usage = new UsageTable(batch);
+  const tenants = new Tenants(batch, meta, usage);
+  const accounts = { config, digests, batch, budget, meta, suspensions, deadlines, usage, tenants };
+
+  const members = new Members(batch, cluster);
+  const levels = new Levels(batch, cluster.level ?? LEVEL_MAX);
+  const allowances = new Allowances({ batch, config, members, meta });
+
+  const users = new Users(batch);
+  const guard = new Guard({ batch, members, users });
+  const owners = new Owners(users, guard);
+  const stepLimits = new StepLimits({ allowances, config, members, meta, users });
+
+  const headers = new Headers(batch, digests, budget, meta.keyspace, (cacheBytes * 3) / 4, config.keyBytesMax);
+  const log = new ChangeLog(batch, budget, meta, config);
+  const garbage: Garbage = new Garbage(batch, meta, usage, (...header) => keys.releaseFlushed(...header));
+  const projections = new Projections({ ...accounts, garbage, stepLimits });
+  const messages: Message[] = [];
+  const data = { ...accounts, headers, log, garbage, projections, messages };
+  const keys = new Keyspace(data);
+  const databases = new Databases({ ...data, keys });
+  const savepoints = new Savepoints(data);
+  const flusher = new Flusher({ ...data, cache, store });
+  return {
+    ...data,
+    members,
+    levels,
+    allowances,
+    users,
+    guard,
+    owners,
+    stepLimits,
+    keys,
+    databases,
+    savepoints,
+    flusher,
+  };
+}

@@ -1,0 +1,111 @@
+// The table of all commands. Servers, COMMAND DOCS and the command reference use it.
+
+import { invariant, type Level } from "@quorate/core";
+import type { Projection } from "../accounts/meta.ts";
+import { type Arguments, NESTING_MAX } from "../base/command.ts";
+import { deriveCategories } from "./categories.ts";
+import type { CommandTable, RecordKind, RegisteredDeadline, TableEntry } from "./module.ts";
+import { type CommandDefinition, MODULE_NAME, type Module } from "./module.ts";
+
+/** The commands of the services' modules and of the built-in ones, at a feature level. */
+export function tableOf(ofServices: readonly Module[], builtIn: readonly Module[], level: Level): CommandTable {
+  const modules = [...ofServices, ...builtIn];
+  const table = new Map<string, TableEntry>();
+  const deadlines = new Map<string, RegisteredDeadline>();
+  const records = new Map<string, RecordKind>();
+  for (const [at, module] of modules.entries()) {
+    if (!MODULE_NAME.test(module.name))
+      throw new TypeError(`a module's name is lower case letters, digits and -: ${module.name}`);
+    invariant(
+      modules.findIndex(({ name }) => name === module.name) === at,
+      () => `two modules are named ${module.name}`,
+    );
+    const origin = { module: module.name, isBuiltIn: at >= ofServices.length };
+    for (const kind of module.deadlines ?? []) register(deadlines, "deadlines", module, { ...kind, ...origin });
+    for (const kind of module.records ?? []) register(records, "records", module, kind);
+    for (const family of module.families) {
+      for (const command of family.commands) {
+        const name = command.name.toLowerCase();
+        const [since, before] = [command.since ?? 1, table.has(name) ? (table.get(name)!.since ?? 1) : 0];
+        invariant(since !== before, () => `two commands are named ${command.name}`);
+        if (since > level || since < before) continue;
+        const isForTenants = family.isForTenants === true && !command.flags.includes("admin");
+        const categories = deriveCategories(command, family);
+        // Another user may have replaced the function that an administrator calls.
+        const flags = command.flags.includes("admin") ? [...command.flags, "no-script" as const] : command.flags;
+        table.set(name, { ...command, ...origin, flags, family: family.name, categories, isForTenants });
+      }
+    }
+  }
+  const ofServers = modules.flatMap(({ serverCommands = [] }) => serverCommands);
+  return Object.assign(table, { ofServers, modules, deadlines, records });
+}
+
+function register<Kind extends { readonly name: string }>(
+  kinds: Map<string, Kind>,
+  what: string,
+  module: Module,
+  kind: Kind,
+): void {
+  if (!kind.name.startsWith(`${module.name}.`))
+    throw new TypeError(`the name of a kind of ${what} begins with "${module.name}.": ${kind.name}`);
+  invariant(!kinds.has(kind.name), () => `two kinds of ${what} are named ${kind.name}`);
+  kinds.set(kind.name, kind);
+}
+
+export function moduleOfProjection({ modules }: CommandTable, { module: name }: Projection): Module {
+  const module = modules.find((each) => each.name === name);
+  invariant(module !== undefined, () => `the state has a projection of the module ${name}; start the replica with it`);
+  return module;
+}
+
+export interface InnerCommand {
+  /** In lower case. */
+  readonly name: string;
+  /** Undefined if the command is unknown. */
+  readonly command: TableEntry | undefined;
+  /** With the name. */
+  readonly words: Arguments;
+  /** 1 for commands directly inside the outermost one. */
+  readonly depth: number;
+  /** It may run with more permissions than the user has. */
+  readonly isDelegated: boolean;
+}
+
+/**
+ * The commands that a command would run, at every depth up to `NESTING_MAX`. Permissions and limits must be checked for
+ * each; otherwise a transaction could bypass them.
+ */
+export function commandsWithin(
+  commands: CommandTable,
+  outermost: CommandDefinition,
+  outermostArgs: Arguments,
+): readonly InnerCommand[] {
+  const found: InnerCommand[] = [];
+  const waiting = [{ command: outermost, args: outermostArgs, depth: 1, isDelegated: false }];
+  for (let outer = waiting.pop(); outer !== undefined; outer = waiting.pop()) {
+    const { depth } = outer;
+    const own = outer.command.within?.(outer.args) ?? [];
+    const delegated = outer.command.delegates?.(outer.args) ?? [];
+    for (const [at, words] of own.concat(delegated).entries()) {
+      const [word = "", ...args] = words;
+      const isDelegated = outer.isDelegated || at >= own.length;
+      const name = word.toLowerCase();
+      const command = commands.get(name);
+      found.push({ name, command, words, depth, isDelegated });
+      if (command !== undefined && depth <= NESTING_MAX) waiting.push({ command, args, depth: depth + 1, isDelegated });
+    }
+  }
+  return found;
+}
+
+/** Whether the command, or a command inside it, can increase the size of the state. */
+export function mayGrow(commands: CommandTable, command: CommandDefinition, args: Arguments): boolean {
+  if (command.flags.includes("grows")) return command.onlyRemoves?.(args) !== true;
+  return commandsWithin(commands, command, args).some((inner) => inner.command?.flags.includes("grows"));
+}
+
+/** Whether it can do so through a journal. */
+export function mayGrowJournals(commands: CommandTable, command: CommandDefinition, args: Arguments): boolean {
+  return [{ command }, ...commandsWithin(commands, command, args)].some((each) => each.command?.growsJournals);
+}

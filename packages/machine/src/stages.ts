@@ -1,0 +1,25 @@
+// The stages of each unit of work, outermost first. Their order is a security property.
+
+import { parts } from "./features/parts/stage.ts";
+import { admission } from "./features/replies/admission-stage.ts";
+import { replay } from "./features/replies/replay.ts";
+import type { Runner } from "./run/runner.ts";
+import { afterLimit } from "./run/stages/after-limit.ts";
+import { allowance } from "./run/stages/allowance.ts";
+import { replyRoom } from "./run/stages/reply-room.ts";
+import { skip } from "./run/stages/skip.ts";
+import { tenant } from "./run/stages/tenant.ts";
+import { watch } from "./run/stages/watch.ts";
+import type { Stage } from "./run/work.ts";
+
+export const STAGES: readonly Stage<Runner>[] = [
+  skip,
+  allowance,
+  replyRoom,
+  admission,
+  parts,
+  replay,
+  tenant,
+  afterLimit,
+  watch,
+];
