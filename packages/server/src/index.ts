@@ -27,7 +27,7 @@ export { ACCESS_REVOKED, indeterminateText, OUT_OF_SPACE, refusalText, spaceRefu
 export type { ConnectionExtension, ConnectionHandler, HandlerContext, PendingCommand } from "./connection/extension.ts";
 export { NameTable } from "./connection/names.ts";
 export { SharedByConnections } from "./connection/shared.ts";
-export { WorkQueue } from "./connection/work-queue.ts";
+export { TURN_MS_MAX, WorkQueue } from "./connection/work-queue.ts";
 export { failureOf, splitError } from "./failure.ts";
 export { fetchWith } from "./fetch-with.ts";
 export {

@@ -6,6 +6,8 @@ import { performance } from "node:perf_hooks";
 export interface OrderedOptions {
   /** Size of the waiting work. */
   readonly bytesMax: number;
+  /** The time that it may take in one turn. */
+  readonly turnMs: number;
   /** How long work may wait without interruption. */
   readonly behindMsMax: number;
   /** A limit was exceeded, and all waiting work was dropped. */
@@ -19,7 +21,7 @@ interface Task {
   readonly bytes: number;
 }
 
-const TURN_MS_MAX = 50;
+export const TURN_MS_MAX = 50;
 /** Memory of a task besides its data, roughly. */
 const TASK_BYTES = 256;
 
@@ -39,6 +41,10 @@ export class WorkQueue {
 
   get isBehind(): boolean {
     return this.#tasks.size > 0;
+  }
+
+  get #turnMs(): number {
+    return this.#ordered?.turnMs ?? TURN_MS_MAX;
   }
 
   /** Each step must be short. `bytes` is the memory that the steps hold. */
@@ -64,7 +70,7 @@ export class WorkQueue {
     if (!this.isBehind) return;
     this.#nextTurn = setImmediate(this.#continue);
     for (const task of this.#tasks) {
-      if (this.#usedMs >= TURN_MS_MAX) break;
+      if (this.#usedMs >= this.#turnMs) break;
       if (!this.#run(task.steps)) {
         if (this.#ordered === undefined && this.#tasks.delete(task)) this.#tasks.add(task);
         break;
@@ -80,7 +86,7 @@ export class WorkQueue {
   #run(steps: Iterator<undefined, void>): boolean {
     const start = performance.now() - this.#usedMs;
     let isDone = false;
-    while (!isDone && this.#usedMs < TURN_MS_MAX) {
+    for (const turnMs = this.#turnMs; !isDone && this.#usedMs < turnMs; ) {
       isDone = steps.next().done === true;
       this.#usedMs = performance.now() - start;
     }

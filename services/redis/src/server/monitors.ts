@@ -1,6 +1,8 @@
 // MONITOR: shows some clients the commands of the others, and those that their scripts run.
+
 import { type ByteString, byteString, quote } from "@quorate/machine";
-import type { RunningReplica, Words, WorkQueue } from "@quorate/server";
+import type { RunningReplica, Words } from "@quorate/server";
+import type { Pushes } from "./pushes.ts";
 import type { Route } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
 import type { ClientView } from "./server-command.ts";
@@ -12,11 +14,11 @@ const WORD_BYTES = 32;
 
 export class Monitors {
   readonly #replica: RunningReplica;
-  readonly #queue: WorkQueue;
+  readonly #queue: Pushes;
   readonly #clients = new Set<ClientView>();
   #stopListening: (() => void) | undefined;
 
-  constructor(replica: RunningReplica, queue: WorkQueue) {
+  constructor(replica: RunningReplica, queue: Pushes) {
     this.#queue = queue;
     this.#replica = replica;
   }
@@ -52,7 +54,7 @@ export class Monitors {
       left -= word.length + 1;
     }
     const bytes = words.reduce((sum, { length }) => sum + WORD_BYTES + length, 0);
-    this.#queue.add(this.#send(`+${now} [${from}]`, shown), bytes);
+    this.#queue.add(0, this.#send(`+${now} [${from}]`, shown), bytes);
   }
 
   *#send(head: string, words: readonly ByteString[]): Generator<undefined, void> {

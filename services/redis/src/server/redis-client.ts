@@ -29,9 +29,9 @@ import {
   type Log,
   onInput,
   type Words,
-  type WorkQueue,
 } from "@quorate/server";
 import { RedisHandler } from "../connection/handler.ts";
+import type { Pushes } from "./pushes.ts";
 import { error, markedForRetry, OK, wrongArity } from "./replies.ts";
 import { RequestParser } from "./request-parser.ts";
 import { type Protocol, writeReply } from "./resp-writer.ts";
@@ -47,7 +47,7 @@ import {
 
 export interface ClientHost extends ServerView {
   readonly router: Router;
-  readonly pushes: WorkQueue;
+  readonly pushes: Pushes;
   readonly log: Log;
   readonly deadlineMs: number | undefined;
   /** Monotonic time, updated every second. */
@@ -291,7 +291,7 @@ export class RedisClient implements ClientView {
         return;
       }
       const route = this.#host.router.find(words[0]);
-      if (this.#host.pause.holds(route) || (this.#host.pushes.isBehind && concernsMessages(route))) {
+      if (this.#host.pause.holds(route) || (this.#host.pushes.isBehind(this.#tenant) && concernsMessages(route))) {
         this.#postponed = words;
         break;
       }

@@ -22,7 +22,6 @@ import {
   showCertificate,
   type Tunnel,
   tlsOptions,
-  WorkQueue,
 } from "@quorate/server";
 import { ClientPause } from "./client-pause.ts";
 import { ClusterClients } from "./cluster-clients.ts";
@@ -34,6 +33,7 @@ import { readLimit } from "./memory-limit.ts";
 import { Monitors } from "./monitors.ts";
 import { SERVICE } from "./name.ts";
 import { Parameters } from "./parameters.ts";
+import { Pushes } from "./pushes.ts";
 import { type AnsweredCall, type ClientHost, RedisClient } from "./redis-client.ts";
 import { createRouter, type Route, SERVER_COMMANDS } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
@@ -203,7 +203,7 @@ class Clients implements ClientHost {
   readonly open = new Set<RedisClient>();
   #router: ClientHost["router"];
   readonly serverCommands = SERVER_COMMANDS;
-  readonly pushes: WorkQueue;
+  readonly pushes: Pushes;
   readonly subscriptions: Subscriptions;
   readonly tracking: Tracking;
   readonly monitors: Monitors;
@@ -239,10 +239,10 @@ class Clients implements ClientHost {
     limits: RedisLimits,
   ) {
     this.replica = replica;
-    this.pushes = new WorkQueue({
+    this.pushes = new Pushes({
       bytesMax: limits.heldBytesMax / 2,
       behindMsMax: limits.deliveryMs,
-      overflowed: () => this.#disconnectSubscribers(),
+      overflowed: (tenant) => this.#disconnectSubscribers(tenant),
       drained: () => this.#resumeAll(),
     });
     this.subscriptions = new Subscriptions(replica, this.pushes, limits.heldBytesMax / 2);
@@ -402,8 +402,9 @@ class Clients implements ClientHost {
   }
 
   /** These clients may have missed messages. They learn it from the end of their connection. */
-  #disconnectSubscribers(): void {
+  #disconnectSubscribers(tenant: number): void {
     for (const client of this.clients.values()) {
+      if (client.connection.tenant !== tenant) continue;
       const isBroadcast = this.tracking.of(client)?.prefixes !== undefined;
       if (!isBroadcast && !this.subscriptions.has(client) && !this.monitors.has(client)) continue;
       this.logRefusal("undelivered-messages", client);
@@ -450,6 +451,7 @@ class Clients implements ClientHost {
     this.tracking.check();
     this.sentinelEvents.check();
     this.subscriptions.counts.refill();
+    this.pushes.sweep();
     for (const client of this.open) client.checkTimeouts(this.coarseNow);
     this.#reportCalls();
   }

@@ -47,6 +47,8 @@ export function matcherOf(
 const REPORT_BYTES = 32 * 1024;
 /** Steps for comparisons with patterns, as the machine counts them. They take about a quarter of a second. */
 const STEPS_PER_SECOND = 500_000;
+/** Each tenant has so many besides. */
+const TENANT_STEPS_PER_SECOND = 100_000;
 /** A comparison counts its own steps only if it is long. */
 const COMPARISON_STEPS = 0.25;
 
@@ -69,6 +71,8 @@ interface Topic {
 
 interface MemberCounts {
   readonly topics: Record<SubscriptionKind, ByteMap<Topic>>;
+  /** By the database of their tenant. */
+  readonly patterns: Map<number, Set<Topic>>;
   bytes: number;
 }
 
@@ -81,17 +85,19 @@ interface Member {
   isReporting: boolean;
 }
 
-const noCounts = (): MemberCounts => ({ topics: byKind(() => new ByteMap()), bytes: 0 });
+const noCounts = (): MemberCounts => ({ topics: byKind(() => new ByteMap()), patterns: new Map(), bytes: 0 });
 
 export class SubscriberCounts {
   readonly #peers: Peers;
   readonly #memberBytesMax: () => number;
   readonly #own = noCounts();
   readonly #others = new Map<MemberNumber, Member>();
-  #steps = STEPS_PER_SECOND;
+  /** The steps that each tenant has left in this second, and those of the tenant that compares now. */
+  readonly #accounts = new Map<number, { steps: number }>();
+  #account = { steps: 0 };
   readonly #budget = {
     step: (count = 1): void => {
-      this.#steps -= count;
+      this.#account.steps -= count;
     },
   };
 
@@ -119,7 +125,12 @@ export class SubscriberCounts {
 
   /** Call it every second. */
   refill(): void {
-    this.#steps = STEPS_PER_SECOND;
+    this.#accounts.clear();
+  }
+
+  #compareFor(tenant: number): void {
+    this.#account = this.#accounts.get(tenant) ?? { steps: tenant === 0 ? STEPS_PER_SECOND : TENANT_STEPS_PER_SECOND };
+    this.#accounts.set(tenant, this.#account);
   }
 
   /** The number of subscribers of this replica has changed. */
@@ -138,11 +149,13 @@ export class SubscriberCounts {
 
   /** The names with subscribers that match a pattern. Throws a `CommandError` when the steps of this second are used. */
   names(kind: SubscriptionKind, tenant: number, pattern = "*"): readonly ByteString[] {
+    this.#compareFor(tenant);
     const matches = globOf(pattern, this.#budget);
     const names = new ByteSet();
     for (const { topics } of this.#members()) {
       for (const name of topics[kind].keys()) {
-        if (--this.#steps < 0) throw new CommandError("ERR too many comparisons with patterns in this second; retry");
+        if (--this.#account.steps < 0)
+          throw new CommandError("ERR too many comparisons with patterns in this second; retry");
         if (tenantOfName(name) === tenant && matches(withoutTenant(name))) names.add(withoutTenant(name));
       }
     }
@@ -158,10 +171,12 @@ export class SubscriberCounts {
   receivers(channel: ByteString, isSharded: boolean): number {
     if (isSharded) return this.of("shard", channel);
     let sum = this.of("channel", channel);
-    for (const { topics } of this.#members()) {
-      for (const { count, matches } of topics.pattern.values()) {
-        if (this.#steps < 0) return sum;
-        this.#steps -= COMPARISON_STEPS;
+    const tenant = tenantOfName(channel);
+    this.#compareFor(tenant);
+    for (const { patterns } of this.#members()) {
+      for (const { count, matches } of patterns.get(tenant) ?? []) {
+        if (this.#account.steps < 0) return sum;
+        this.#account.steps -= COMPARISON_STEPS;
         if (matches!(channel)) sum += count;
       }
     }
@@ -186,13 +201,21 @@ export class SubscriberCounts {
   }
 
   #store(member: MemberCounts, kind: SubscriptionKind, name: ByteString, count: number): void {
-    const topics = member.topics[kind];
-    if (count === 0) {
-      if (topics.delete(name)) member.bytes -= bytesOfSubscription(kind, name);
-    } else if (topics.has(name)) topics.get(name)!.count = count;
-    else {
-      topics.set(name, { count, matches: kind === "pattern" ? matcherOf(name, this.#budget) : undefined });
+    const [topics, tenant] = [member.topics[kind], tenantOfName(name)];
+    const [known, patterns] = [topics.get(name), member.patterns.get(tenant) ?? new Set<Topic>()];
+    if (known === undefined) {
+      if (count === 0) return;
+      // To compile a pattern is no comparison.
+      this.#account = { steps: 0 };
+      const topic = { count, matches: kind === "pattern" ? matcherOf(name, this.#budget) : undefined };
+      topics.set(name, topic);
+      if (kind === "pattern") member.patterns.set(tenant, patterns.add(topic));
       member.bytes += bytesOfSubscription(kind, name);
+    } else if (count > 0) known.count = count;
+    else {
+      topics.delete(name);
+      if (patterns.delete(known) && patterns.size === 0) member.patterns.delete(tenant);
+      member.bytes -= bytesOfSubscription(kind, name);
     }
   }
 

@@ -2,18 +2,22 @@
 //
 // Every replica delivers the messages of each commit to its own clients, so all clients see them in the same order. The channels and
 // patterns of a tenant have its prefix here, and its clients see them without.
+
 import {
   ByteMap,
   ByteSet,
   type ByteString,
   CommandError,
+  isTenant,
   type KeyChange,
   type Message,
+  tenantOfName,
   tenantPrefix,
   withoutTenant,
 } from "@quorate/machine";
-import type { RunningReplica, WorkQueue } from "@quorate/server";
+import type { RunningReplica } from "@quorate/server";
 import { keyEventsOf } from "./key-events.ts";
+import { byTenant, type Pushes } from "./pushes.ts";
 import { bulk } from "./replies.ts";
 import { type Protocol, writePush } from "./resp-writer.ts";
 import {
@@ -43,13 +47,19 @@ const ALL_KEY_EVENTS = "AKE";
 
 type Steps = Generator<undefined, void>;
 
+interface OfTenant {
+  bytes: number;
+  readonly matchers: ByteMap<(channel: ByteString) => boolean>;
+}
+
 export class Subscriptions {
   readonly counts: SubscriberCounts;
   readonly #replica: RunningReplica;
-  readonly #queue: WorkQueue;
+  readonly #queue: Pushes;
   readonly #topics = byKind(() => new ByteMap<Set<Subscriber>>());
   readonly #ofClient = new Map<Subscriber, Record<SubscriptionKind, ByteSet>>();
-  readonly #matchers = new ByteMap<(text: ByteString) => boolean>();
+  /** By the database of a tenant with subscriptions; 0: none. */
+  readonly #tenants = new Map<number, OfTenant>();
   readonly #stopListening: () => void;
   #stopKeyEvents: (() => void) | undefined;
   readonly #bytesMax: number;
@@ -57,17 +67,14 @@ export class Subscriptions {
   #keyEvents: string | undefined;
 
   /** `bytesMax` limits the memory of all subscriptions. */
-  constructor(replica: RunningReplica, queue: WorkQueue, bytesMax: number) {
+  constructor(replica: RunningReplica, queue: Pushes, bytesMax: number) {
     this.#bytesMax = bytesMax;
     this.#replica = replica;
     this.#queue = queue;
     this.counts = new SubscriberCounts(replica, bytesMax);
     this.#stopListening = replica.onMessages((messages) => {
-      const bytes = messages.reduce(
-        (sum, { channel, message }) => sum + MESSAGE_BYTES + channel.length + message.length,
-        0,
-      );
-      queue.add(this.#receive(messages), bytes);
+      for (const [tenant, own] of byTenant(messages, ({ channel }) => tenantOfName(channel)))
+        queue.add(tenant, this.#receive(own), bytesOfMessages(own));
     });
   }
 
@@ -81,9 +88,17 @@ export class Subscriptions {
     if (withoutTenant(name).length > nameBytesMax(kind))
       throw new CommandError(`ERR a ${kind} may have at most ${nameBytesMax(kind)} bytes`);
     const bytes = bytesOfSubscription(kind, name);
-    if (this.#bytes + bytes > this.#bytesMax)
+    const tenant = tenantOfName(name);
+    const ofTenant = this.#tenants.get(tenant) ?? { bytes: 0, matchers: new ByteMap() };
+    const free = this.#bytesMax - this.#bytes - bytes;
+    if (free < 0)
       throw new CommandError(`ERR subscriptions exceed the limit of ${this.#bytesMax} bytes; use another replica`);
-    if (kind === "pattern" && !this.#matchers.has(name)) this.#matchers.set(name, matcherOf(name));
+    // A tenant leaves as much memory to the others as it takes.
+    if (tenant !== 0 && ofTenant.bytes + bytes > free)
+      throw new CommandError("ERR the subscriptions of the tenant exceed its share; end some, or use another replica");
+    if (kind === "pattern" && !ofTenant.matchers.has(name)) ofTenant.matchers.set(name, matcherOf(name));
+    ofTenant.bytes += bytes;
+    this.#tenants.set(tenant, ofTenant);
     let own = this.#ofClient.get(client);
     if (own === undefined) {
       own = byKind(() => new ByteSet());
@@ -103,10 +118,14 @@ export class Subscriptions {
     if (this.#ofClient.get(client)?.[kind].delete(name) !== true) return;
     const clients = this.#topics[kind].get(name)!;
     clients.delete(client);
-    this.#bytes -= bytesOfSubscription(kind, name);
+    const [bytes, tenant] = [bytesOfSubscription(kind, name), tenantOfName(name)];
+    const ofTenant = this.#tenants.get(tenant)!;
+    this.#bytes -= bytes;
+    ofTenant.bytes -= bytes;
+    if (ofTenant.bytes === 0) this.#tenants.delete(tenant);
     if (clients.size === 0) {
       this.#topics[kind].delete(name);
-      if (kind === "pattern") this.#matchers.delete(name);
+      if (kind === "pattern") ofTenant.matchers.delete(name);
     }
     this.counts.set(kind, name, clients.size);
   }
@@ -153,7 +172,7 @@ export class Subscriptions {
     if (isSharded) return yield* send(this.#topics.shard.get(channel), ["smessage", shown, message]);
     yield* send(this.#topics.channel.get(channel), ["message", shown, message], key);
     let comparisons = 0;
-    for (const [pattern, matches] of this.#matchers) {
+    for (const [pattern, matches] of this.#tenants.get(tenantOfName(channel))?.matchers ?? []) {
       if (pattern.startsWith(beginning) && matches(channel))
         yield* send(this.#topics.pattern.get(pattern), ["pmessage", withoutTenant(pattern), shown, message], key);
       comparisons += (pattern.length + 1) * (channel.length + 1);
@@ -176,9 +195,10 @@ export class Subscriptions {
   }
 
   #listenToKeyEvents(): void {
-    this.#stopKeyEvents ??= this.#replica.changes.listen((changes = []) =>
-      this.#queue.add(this.#deliverKeyEvents(changes), bytesOfChanges(changes)),
-    );
+    this.#stopKeyEvents ??= this.#replica.changes.listen((changes = []) => {
+      for (const [tenant, own] of byTenant(changes, tenantOf))
+        this.#queue.add(tenant, this.#deliverKeyEvents(own), bytesOfChanges(own));
+    });
   }
 
   /** The value of `notify-keyspace-events`, once it was set. */
@@ -187,6 +207,11 @@ export class Subscriptions {
     if (!this.isEmpty) this.#listenToKeyEvents();
   }
 }
+
+export const tenantOf = ({ database }: KeyChange): number => (isTenant(database) ? database : 0);
+
+const bytesOfMessages = (messages: readonly Message[]): number =>
+  messages.reduce((sum, { channel, message }) => sum + MESSAGE_BYTES + channel.length + message.length, 0);
 
 export const bytesOfChanges = (changes: readonly KeyChange[]): number =>
   changes.reduce((sum, { name }) => sum + MESSAGE_BYTES + name.length, 0);

@@ -2,13 +2,13 @@
 //
 // A client may cache a reply as soon as it has it. So a change during a read is reported after the reply, never before.
 // As in Redis, a key stands for that key in all databases. The keys of a tenant have its prefix here.
+
 import {
   ByteMap,
   ByteSet,
   type ByteString,
   byteString,
   isReserved,
-  isTenant,
   type KeyChange,
   keysOf,
   type Reply,
@@ -16,11 +16,12 @@ import {
   tenantPrefix,
   withoutTenant,
 } from "@quorate/machine";
-import type { RunningReplica, Words, WorkQueue } from "@quorate/server";
+import type { RunningReplica, Words } from "@quorate/server";
+import { byTenant, type Pushes } from "./pushes.ts";
 import { array, bulk, integer } from "./replies.ts";
 import { writePush } from "./resp-writer.ts";
 import type { ClientView } from "./server-command.ts";
-import { bytesOfChanges, type Subscriptions } from "./subscriptions.ts";
+import { bytesOfChanges, type Subscriptions, tenantOf } from "./subscriptions.ts";
 
 export interface TrackingOptions {
   /** The client that gets the messages; 0: the same one. */
@@ -68,7 +69,7 @@ const ENDS_TRANSACTION: ReadonlySet<string> = new Set(["EXEC", "DISCARD"]);
 
 export interface TrackingHost {
   readonly replica: RunningReplica;
-  readonly pushes: WorkQueue;
+  readonly pushes: Pushes;
   readonly subscriptions: Subscriptions;
   readonly clients: ReadonlyMap<number, ClientView>;
 }
@@ -229,22 +230,21 @@ export class Tracking {
     const isOwn = (state: ClientState, { event, index }: KeyChange): boolean =>
       state.noLoop && isOneCommand && state.writtenAt === index && !TIMED_EVENTS.has(event);
     for (const change of others) this.#invalidate(trackedName(change), (state) => isOwn(state, change));
-    this.#host.pushes.add(this.#broadcast(others, isOwn), bytesOfChanges(others));
+    for (const [tenant, own] of byTenant(others, tenantOf))
+      this.#host.pushes.add(tenant, this.#broadcast(tenant, own, isOwn), bytesOfChanges(own));
   }
 
   *#broadcast(
+    tenant: number,
     changes: readonly KeyChange[],
     isOwn: (state: ClientState, change: KeyChange) => boolean,
   ): Generator<undefined, void> {
     for (const [client, state] of this.#states) {
+      if (state.tenant !== tenant) continue;
       for (const prefix of state.prefixes ?? []) {
         if (!this.#states.has(client)) break;
         const matching = changes.filter(
-          (change) =>
-            change.key.startsWith(prefix) &&
-            tenantOf(change) === state.tenant &&
-            !isOwn(state, change) &&
-            client.maySee(change.key),
+          (change) => change.key.startsWith(prefix) && !isOwn(state, change) && client.maySee(change.key),
         );
         if (matching.length > 0) this.#send(client, state, [...new ByteSet(matching.map(trackedName))]);
         yield;
@@ -303,7 +303,6 @@ export class Tracking {
   }
 }
 
-const tenantOf = ({ database }: KeyChange): number => (isTenant(database) ? database : 0);
 const trackedName = ({ database, key }: KeyChange): ByteString => tenantPrefix(database) + key;
 
 function isTracked({ caching, mode, prefixes }: Tracker): boolean {

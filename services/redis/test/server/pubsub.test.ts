@@ -1,7 +1,8 @@
+import { createAccess } from "@quorate/server";
 import { RespClient, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { openClients, openClusterClients } from "./open-clients.ts";
-import { openTestServer } from "./open-server.ts";
+import { openTestServer, type TestServerOptions } from "./open-server.ts";
 
 describe("messages", () => {
   it("reach the subscribers of all replicas in one order", async () => {
@@ -129,6 +130,52 @@ describe("a replica with expensive patterns", () => {
     expect(await other.run("SET", "a", "1")).toBe("OK");
     expect(await other.run("PUBLISH", CHANNEL, "waits")).toBe(":0");
     expect(refusals).toEqual(["undelivered-messages"]);
+  });
+});
+
+describe("a tenant with slow patterns (A3)", () => {
+  async function openTenants(limits: NonNullable<TestServerOptions["limits"]>) {
+    const { connect, refusals } = await openTestServer({ makeAccess: createAccess, limits });
+    const tokenOf = (name: string): string => name.padEnd(32, "0");
+    async function signIn(name: string): Promise<RespClient> {
+      const client = await connect();
+      expect(await client.run("AUTH", tokenOf(name))).toBe("OK");
+      return client;
+    }
+    await (await connect()).run("USER.SET", "root", "TOKEN", tokenOf("root"), "+@all");
+    const root = await signIn("root");
+    for (const name of ["noisy", "quiet"]) {
+      await root.run("TENANT.SET", name);
+      await root.run("USER.SET", name, "TOKEN", tokenOf(name), "+@all", "TENANT", name);
+    }
+    return { signIn, refusals };
+  }
+
+  it.each([
+    { deliveryMs: 600_000, disconnected: [] },
+    { deliveryMs: 200, disconnected: ["undelivered-messages"] },
+  ])("neither delays nor disconnects another tenant: %o", async ({ deliveryMs, disconnected }) => {
+    const { refusals, signIn } = await openTenants({ deliveryMs });
+    const [slow, noisy] = [await signIn("noisy"), await signIn("noisy")];
+    const [listener, publisher] = [await signIn("quiet"), await signIn("quiet")];
+    slow.send(["PSUBSCRIBE", ...Array.from({ length: 200 }, (_, nth) => `*${"a".repeat(500)}b${nth}`)]);
+    await slow.replies(200);
+    await listener.run("PSUBSCRIBE", "n*");
+    // The delivery would take minutes.
+    const flood = "for n = 1, 1000 do redis.call('PUBLISH', ARGV[1], n) end";
+    expect(await noisy.run("EVAL", flood, "0", "a".repeat(1000))).toBe("nil");
+    await waitUntil(() => refusals.length === disconnected.length);
+    expect(await publisher.run("PUBLISH", "news", "hello")).toBe(":1");
+    expect([await listener.reply(), refusals]).toEqual(['["pmessage" "n*" "news" "hello"]', disconnected]);
+  });
+
+  it("leaves memory for the subscriptions of another tenant", async () => {
+    const { signIn } = await openTenants({ heldBytesMax: 2_000_000 });
+    const [noisy, quiet] = [await signIn("noisy"), await signIn("quiet")];
+    let reply = "";
+    for (let nth = 0; !reply.includes("ERR"); nth++) reply = await noisy.run("PSUBSCRIBE", `${"a".repeat(50)}${nth}`);
+    expect(reply).toContain("the subscriptions of the tenant exceed its share");
+    expect(await quiet.run("PSUBSCRIBE", "a".repeat(500))).toContain(":1]");
   });
 });
 
