@@ -382,6 +382,10 @@ class OpenReplica implements OpenedReplica {
     return this.#instance?.machine.index ?? 0;
   }
 
+  get lastReadMs(): number {
+    return this.#instance?.consensus.lastReadMs ?? 0;
+  }
+
   get usersRevision(): number | undefined {
     return this.#ofUsers(({ usersRevision }) => usersRevision);
   }

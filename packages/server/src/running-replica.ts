@@ -149,6 +149,8 @@ export interface RunningReplica {
   /** The data have been read. */
   readonly isStarted: boolean;
   readonly appliedIndex: CommitIndex;
+  /** The time that the last read has run. In the answer to a read, it is that of this read. */
+  readonly lastReadMs: number;
   /** Number of changes of users in the state; undefined while the users are not known. */
   readonly usersRevision: number | undefined;
   /** The revision of the users just before this one was created; undefined if it is not known. */

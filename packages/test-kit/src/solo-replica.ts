@@ -217,6 +217,8 @@ class Solo implements SoloReplica {
     return this.machine.isFull;
   }
 
+  readonly lastReadMs: number = 0;
+
   get usersRevision(): number | undefined {
     this.#knowsUsers ||= this.appliedIndex > 0 || this.#refusal !== "recovering";
     return this.#knowsUsers ? this.machine.usersRevision : undefined;

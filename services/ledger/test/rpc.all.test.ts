@@ -9,7 +9,7 @@ import { expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { Chance } from "../../../packages/evm/test/chance.ts";
 import { post, request, rpc, rpcWithRetries } from "./rpc.ts";
-import { CLOCK, COUNTER, ledgerOf, REVERTER, Wallet, word } from "./wallet.ts";
+import { CLOCK, COUNTER, ledgerOf, REVERTER, SLOWEST, Wallet, word } from "./wallet.ts";
 
 async function start(replicas = 1): Promise<{ cluster: Cluster; alice: Wallet; url: string }> {
   const alice = new Wallet(1);
@@ -170,4 +170,15 @@ it("the guard and the permissions of users apply", async () => {
 it("a cluster without a ledger has no such path", async () => {
   const cluster = await startCluster({ replicas: 1, durability: "memory", http: {} });
   expect((await post(cluster.httpUrl(0), request("eth_chainId"))).status).toBe(404);
+});
+
+it("a batch of slow calls ends at its limit of time (L6)", async () => {
+  const { cluster, url } = await start();
+  // Each call counts as two seconds, whatever the machine.
+  Object.defineProperty(cluster.replica(0), "lastReadMs", { value: 2001 });
+  const response = await post(
+    url,
+    Array.from({ length: 1000 }, () => request("eth_call", [{ to: SLOWEST }])),
+  );
+  expect((await response.text()).match(/send smaller batches/g)?.length).toBe(997);
 });

@@ -292,6 +292,10 @@ export class Consensus {
     return this.#supervisor.aheadMs;
   }
 
+  get lastReadMs(): number {
+    return this.#reads.lastMs;
+  }
+
   /** Whether commands or reads wait for an answer. */
   get isWaiting(): boolean {
     return this.#reads.size > 0 || this.#pending.resubmissions.isWaiting || this.#supervisor.status().waitingBytes > 0;

@@ -27,6 +27,8 @@ export class Reads {
   #overdue: ClientRead[] = [];
   /** Reads without an answer. */
   size = 0;
+  /** The time that the last query has run. */
+  lastMs = 0;
   #isStopped = false;
 
   constructor(options: ReadsOptions) {
@@ -87,8 +89,10 @@ export class Reads {
 
   /** The reply, or the deadline that log time must pass first. */
   #query(words: Words, user: string, time: Millis): Outcome | Millis {
-    const { machine, reports, runtime } = this.#options;
+    const { clock, machine, reports, runtime } = this.#options;
+    const start = clock.monotonic();
     const result = machine.query(words, time, user, runtime.aheadMs);
+    this.lastMs = clock.monotonic() - start;
     reports.check();
     if ("deadline" in result) return result.deadline;
     return { kind: "reply", reply: result.reply, index: machine.index, block: undefined };

@@ -77,4 +77,4 @@ export const parkedKey = (sender: Address, nonce: bigint): ByteString => `p${pac
 /** The members and users that have sent a parked transaction again. */
 export const repeatersKey = (parked: ByteString): ByteString => `q${parked}`;
 export const senderOfParked = (key: ByteString): Address => hexOf(key.slice(1, 21));
-export const parkedBytesKey = (author: number): ByteString => `m${author}`;
+export const parkedBytesKey = (author: number, holder: string): ByteString => `m${author} ${holder}`;

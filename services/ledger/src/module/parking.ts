@@ -1,8 +1,10 @@
 // Transactions that wait for earlier nonces of their sender. They are replicated state, so all replicas run them at the same place.
+
 import type { Address } from "@quorate/evm";
 import {
   type ByteString,
   type Deadline,
+  NO_USER,
   type Owner,
   packOwner,
   sized,
@@ -55,7 +57,11 @@ export function readParked(ledger: Ledger, key: ByteString): Parked | undefined 
 /** Replaces a parked transaction with the same key. */
 export function park(ledger: Ledger, key: ByteString, hash: ByteString, raw: ByteString): void {
   unpark(ledger, key);
-  store(ledger, key, { ...senderOf(ledger), expiresAt: ledger.context.time + PARKED_MS, hash, raw }, []);
+  const parked = { ...senderOf(ledger), expiresAt: ledger.context.time + PARKED_MS, hash, raw };
+  store(ledger, key, parked, []);
+  // An account and a user each leave as much room to the others as they take.
+  const [ofMember = 0, ...shares] = countersOf(key, parked).map((counter) => Number(ledger.get(counter)));
+  if (Math.max(...shares) > MEMBER_BYTES_MAX - ofMember) throw errors.parkingFull();
 }
 
 const senderOf = ({ context }: Ledger): Sender => ({
@@ -66,8 +72,8 @@ const packSender = ({ author, owner }: Sender): ByteString => varint(author + 1)
 const isSame = (one: Sender, other: Sender): boolean => packOwner(one.owner) === packOwner(other.owner);
 
 function store(ledger: Ledger, key: ByteString, parked: Parked, repeaters: readonly Sender[]): void {
-  const { author, expiresAt, hash, owner, raw } = parked;
-  if (addBytes(ledger, author, OVERHEAD_BYTES + raw.length) > MEMBER_BYTES_MAX) throw errors.parkingFull();
+  const { expiresAt, hash, owner, raw } = parked;
+  addBytes(ledger, key, parked, 1);
   ledger.set(key, packSender(parked) + varint(expiresAt) + sized(hash) + raw);
   ledger.set(locationKey(hash), key);
   if (repeaters.length > 0) ledger.set(repeatersKey(key), repeaters.map(packSender).join(""));
@@ -77,7 +83,7 @@ function store(ledger: Ledger, key: ByteString, parked: Parked, repeaters: reado
 export function unpark(ledger: Ledger, key: ByteString): void {
   const parked = readParked(ledger, key);
   if (parked === undefined) return;
-  addBytes(ledger, parked.author, -(OVERHEAD_BYTES + parked.raw.length));
+  addBytes(ledger, key, parked, -1);
   ledger.set(key, "");
   ledger.set(locationKey(parked.hash), "");
   ledger.set(repeatersKey(key), "");
@@ -121,10 +127,17 @@ export function withdraw(ledger: Ledger, key: ByteString): void {
   if (parked !== undefined) passOn(ledger, key, parked, repeaters);
 }
 
-function addBytes(ledger: Ledger, author: number, bytes: number): number {
-  const sum = Number(ledger.get(parkedBytesKey(author))) + bytes;
-  ledger.set(parkedBytesKey(author), sum === 0 ? "" : String(sum));
-  return sum;
+/** The keys of the bytes that are parked at the member: all of them, those of the account, and those of the user. */
+function countersOf(key: ByteString, { author, owner }: Sender): readonly ByteString[] {
+  const holders = ["", senderOfParked(key), ...(owner.id === NO_USER ? [] : [String(owner.id)])];
+  return holders.map((holder) => parkedBytesKey(author, holder));
+}
+
+function addBytes(ledger: Ledger, key: ByteString, parked: Parked, sign: 1 | -1): void {
+  for (const counter of countersOf(key, parked)) {
+    const sum = Number(ledger.get(counter)) + sign * (OVERHEAD_BYTES + parked.raw.length);
+    ledger.set(counter, sum === 0 ? "" : String(sum));
+  }
 }
 
 /** Whether the parked transaction with this key has the next nonce of its sender. */

@@ -5,6 +5,7 @@ import { Caller } from "./caller.ts";
 import { Filters } from "./filters.ts";
 import { type InTurn, type MethodContext, OTHERS, SENDS } from "./methods.ts";
 import { NewBlocks } from "./new-blocks.ts";
+import { ReadShares } from "./read-shares.ts";
 import {
   INTERNAL_ERROR,
   INVALID_PARAMETERS,
@@ -19,7 +20,9 @@ import { Subscriptions } from "./subscriptions.ts";
 const BATCH_MAX = 1000;
 /** If the results of a batch exceed it, the remaining reads fail. */
 const BATCH_BYTES_MAX = 25 * 1024 * 1024;
-/** The same for the unfinished batches of all clients. The HTTP server counts only finished answers. */
+/** The same for the time that its reads have run. */
+const BATCH_MS_MAX = 5000;
+/** As `BATCH_BYTES_MAX`, for the unfinished batches of all clients. The HTTP server counts only finished answers. */
 const TOTAL_BYTES_MAX = 128 * 1024 * 1024;
 /** Memory of the unanswered messages of all clients. The HTTP server counts only their text, which can be 60 times smaller. */
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
@@ -34,6 +37,7 @@ export function createRpcRoute(host: RouteHost): Route {
   const { instruments, replica } = host;
   const blocks = new NewBlocks(replica);
   const filters = new Filters();
+  const shares = new ReadShares();
   const certificates = new CertificateCollector(replica);
   const total = { bytes: 0, waitingBytes: 0 };
   const sent = instruments.counter(
@@ -46,19 +50,22 @@ export function createRpcRoute(host: RouteHost): Route {
   return {
     path: "/eth",
     open(user, socket) {
-      const caller = new Caller(host, user);
+      const caller = new Caller(host, shares, user);
       const subscriptions = socket && new Subscriptions(socket, caller, blocks);
       return new RpcSession({ host, caller, blocks, filters, certificates, subscriptions, count }, total);
     },
   };
 }
 
-/** The size of the results of one message, or of all unfinished ones. */
+/** The size of the results of one message, and the time of its reads. */
 interface Results {
   bytes: number;
+  ms: number;
 }
 
-interface Totals extends Results {
+/** Of all unfinished messages. */
+interface Totals {
+  bytes: number;
   waitingBytes: number;
 }
 
@@ -88,7 +95,7 @@ class RpcSession implements RouteSession {
       const error = new RpcError(LIMIT_EXCEEDED, "too many requests at once; send fewer or smaller ones");
       return failure(typeof id === "object" ? null : id, error);
     }
-    const results = { bytes: 0 };
+    const results = { bytes: 0, ms: 0 };
     this.#addWaiting(bytes);
     try {
       return await this.#answerAll(message, results);
@@ -152,7 +159,11 @@ class RpcSession implements RouteSession {
     const done = this.#reads.then(async () => {
       if (this.#isClosed || results.bytes > BATCH_BYTES_MAX)
         throw new RpcError(RESPONSE_TOO_LARGE, "response too large");
-      const result = await read();
+      if (results.ms > BATCH_MS_MAX)
+        throw new RpcError(LIMIT_EXCEEDED, `the reads of a batch may run for ${BATCH_MS_MAX} ms; send smaller batches`);
+      const { caller } = this.#context;
+      const { readMs } = caller;
+      const result = await Promise.resolve(read()).finally(() => (results.ms += caller.readMs - readMs));
       if (results.bytes > 0 && this.#total.bytes > TOTAL_BYTES_MAX)
         throw new RpcError(LIMIT_EXCEEDED, "too many large batches at once; try again in a moment");
       results.bytes += result.length;

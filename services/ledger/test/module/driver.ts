@@ -50,6 +50,6 @@ export class LedgerDriver extends Driver {
 
   /** The keys of the ledger's records, without their prefix. */
   get keys(): readonly string[] {
-    return this.entries().flatMap(([key]) => (key.startsWith("u\x06ledger") ? key.slice(8) : []));
+    return [...this.recordsOf("ledger")];
   }
 }

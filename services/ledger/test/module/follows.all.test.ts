@@ -20,7 +20,7 @@ it.each([
   [["USER.RULES ann resetkeys"], 1],
   [["USER.RULES ann -xadd"], 1],
   [["USER.SET ann OFF"], 1],
-  [["USER.DROP ann", USERS[1]!], 1],
+  [["USER.DROP ann CASCADE", USERS[1]!], 1],
 ])("after %j, the stream of a follow has %i of two events", (changes, length) => {
   const ledger = new LedgerDriver();
   for (const line of USERS) ledger.cli(line);
@@ -74,7 +74,8 @@ describe.each([
     const ledger = new Users(...names);
     expect(names.map((name) => ledger.takeAll(name, addressAt))).toEqual([share, share, share, share, 0]);
     expect(ledger.by("a", `ETH.FOLLOW ${addressAt(0)} * a:0 MAXLEN 5`)).toBe("OK");
-    ledger.by("root", "USER.DROP b");
+    expect(ledger.by("root", "USER.DROP b")).toContain("owns follows of the ledger");
+    ledger.by("root", "USER.DROP b CASCADE");
     expect(ledger.takeAll("e", addressAt)).toBe(share);
     expect(ledger.by("root", "ETH.FOLLOWS")).not.toContain('"b:');
   });

@@ -323,18 +323,36 @@ describe("parked transactions", () => {
     expect(ledger.keys.filter((key) => /^[pqm]/.test(key))).toEqual([]);
   });
 
-  it.runIf(atScale("all"))("each member can park 4 MiB for a minute", () => {
+  it.runIf(atScale("all"))("an account parks for a minute in half of the free room of a member (L5)", () => {
     const ledger = new LedgerDriver();
     const data = `0x${"00".repeat(120_000)}`;
     const park = (nonce: number) => ledger.send(ledger.alice.sign({ nonce, to: CAROL, data, gas: 2 ** 24 }))[0];
-    for (let nonce = 1; nonce <= 34; nonce++) expect(park(nonce)).toBe("parked");
-    expect(park(35)).toContain("txpool is full");
+    for (let nonce = 1; nonce <= 17; nonce++) expect(park(nonce)).toBe("parked");
+    expect(park(18)).toContain("txpool is full");
+    expect(ledger.send(new Wallet(9).sign({ nonce: 1, to: CAROL, data, gas: 2 ** 24 }))).toEqual(["parked"]);
     ledger.author = 1;
-    expect(park(35)).toBe("parked");
+    expect(park(18)).toBe("parked");
     ledger.idle(60_000);
     expect(ledger.keys).toEqual([]);
   });
 });
+
+it.runIf(atScale("all"))(
+  "a user with many accounts leaves room for the parked transactions of other users (L5)",
+  () => {
+    const ledger = new LedgerDriver();
+    for (const [at, name] of ["ann", "eve"].entries())
+      ledger.cli(`USER.SET ${name} TOKENHASH ${String(at).repeat(64)} +@all`);
+    const data = `0x${"00".repeat(120_000)}`;
+    const park = (account: number) =>
+      ledger.send(new Wallet(account).sign({ nonce: 1, to: CAROL, data, gas: 2 ** 24 }))[0];
+    ledger.user = "eve";
+    for (let account = 11; account <= 27; account++) expect(park(account)).toBe("parked");
+    expect(park(28)).toContain("txpool is full");
+    ledger.user = "ann";
+    expect(park(28)).toBe("parked");
+  },
+);
 
 describe("ledger and keys", () => {
   it("reads in MULTI see the transaction before them", () => {

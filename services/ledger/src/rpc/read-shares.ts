@@ -1,0 +1,59 @@
+// Shares the time of a replica among the users that read over JSON-RPC. One call can run for half a second, and costs no gas.
+//
+// The time of a read is counted after it has run. A user without time left waits, and then reads one call after the other.
+
+/** Of the time of a replica, for all users together. */
+const SHARE = 1 / 2;
+/** A user can save the share of so much time. */
+const SAVED_MS = 4000;
+/** The reads of one user that may have started before the first of them is counted. */
+const OPEN_MAX = 32;
+
+interface Reader {
+  /** The time at which the user has saved all that it can. */
+  fullAt: number;
+  open: number;
+  readonly waiting: (() => void)[];
+  timer: NodeJS.Timeout | undefined;
+}
+
+export class ReadShares {
+  readonly #readers = new Map<string | undefined, Reader>();
+
+  /** Resolves when the user may start a read. Call `end` after that read. */
+  begin(user: string | undefined): Promise<void> {
+    let reader = this.#readers.get(user);
+    if (reader === undefined) this.#readers.set(user, (reader = { fullAt: 0, open: 0, waiting: [], timer: undefined }));
+    return new Promise((start) => {
+      reader.waiting.push(start);
+      this.#admit(reader);
+    });
+  }
+
+  end(user: string | undefined, usedMs: number): void {
+    const [reader, now] = [this.#readers.get(user)!, performance.now()];
+    let sharing = 1;
+    for (const [name, other] of this.#readers) {
+      if (other === reader) continue;
+      if (other.fullAt > now) sharing++;
+      else if (other.open + other.waiting.length === 0) this.#readers.delete(name);
+    }
+    reader.open--;
+    reader.fullAt = Math.max(reader.fullAt, now) + (usedMs * sharing) / SHARE;
+    this.#admit(reader);
+  }
+
+  #admit(reader: Reader): void {
+    const waitMs = reader.fullAt - SAVED_MS - performance.now();
+    // Each further read could be a long one, until the user has saved half of its time again.
+    const openMax = waitMs > -SAVED_MS / 2 ? 1 : OPEN_MAX;
+    clearTimeout(reader.timer);
+    if (waitMs > 0 && reader.waiting.length > 0)
+      reader.timer = setTimeout(() => this.#admit(reader), Math.ceil(waitMs)).unref();
+    else
+      while (reader.waiting.length > 0 && reader.open < openMax) {
+        reader.open++;
+        reader.waiting.shift()!();
+      }
+  }
+}
