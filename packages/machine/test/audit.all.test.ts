@@ -221,7 +221,7 @@ describe("the audit log", () => {
       keys: { first: 71, last: 100 },
       refused: { first: 1, last: 21 },
     });
-    expect(driver.entries().filter(([key]) => key.startsWith("jek"))).toHaveLength(30);
+    expect(driver.recordsOf("audit").filter((key) => key.startsWith("ek"))).toHaveLength(30);
     driver.time += 60_000;
     runAs(driver, "ann", "STEPS.SET 0");
     expect(driver.machine.census.audit.refused.last).toBe(22);

@@ -106,7 +106,8 @@ class Members extends VoteDriver {
 /** The records besides counters, digests and allowances. */
 const records = (driver: Driver) => driver.entries().filter(([key]) => !/^[!mw]/.test(key));
 /** Also without the refusals in the audit log. */
-const content = (driver: Driver): unknown => records(driver).filter(([key]) => !/^(j[et]r|jq)/.test(key));
+const content = (driver: Driver): unknown =>
+  records(driver).filter(([key]) => !/^(u..audit([et]r|q)|qn.audit)/s.test(key));
 
 const examplesOf = ({ machine }: Driver): string[][] =>
   [...machine.commands.values()].flatMap(({ examples }) => examples.map(({ run }) => splitLine(run)));
@@ -154,14 +155,14 @@ describe("a Byzantine member", () => {
       driver.log(author, encoded(["PART", id, String(at), String(count), bytes]));
     const inner = (user: string, value: string): string => byteString(encoded(["SET", "a", value], { user }));
     for (const user of ["", "ann", "admin"]) expect(part(EVIL, "x", 0, 1, inner(user, "evil"))).toMatch(/NOPERM/);
-    expect(part(EVIL, "big", 0, 2, "x".repeat(1300))).toBe("OK");
+    expect(part(EVIL, "big", 0, 2, "x".repeat(1500))).toBe("OK");
     expect(part(R1, "y", 0, 3, inner("ann", "good").slice(0, -4))).toBe("OK");
     expect(part(R1, "y", 1, 3, "good")).toBe("OK");
     expect(part(EVIL, "y", 1, 3, "evil")).toBe("OK");
     expect(part(EVIL, "more", 0, 2, "x")).toMatch(/error/);
     expect([part(R1, "y", 2, 3, ""), driver.read("GET a")]).toEqual(["OK", '"good"']);
     driver.pass(61_000);
-    expect(driver.entries().filter(([key]) => /^(p|qb)/.test(key))).toEqual([]);
+    expect(driver.entries().filter(([key]) => key.includes("parts."))).toEqual([]);
   });
 });
 
@@ -187,7 +188,7 @@ describe("a signed command", () => {
     expect(driver.log(EVIL, encoded(["PART", "p", "0", "1", byteString(incr!)]))).toBe("(integer) 1");
     driver.pass(120_000);
     expect(driver.log(EVIL, incr!)).toMatch(/REJECTED/);
-    expect([driver.read("GET n"), driver.entries().filter(([key]) => /^(x|ao)/.test(key))]).toEqual(['"1"', []]);
+    expect([driver.read("GET n"), driver.entries().filter(([key]) => /^x|replies\./.test(key))]).toEqual(['"1"', []]);
   });
 
   it("counts for no other words, database, session, time, user, key or cluster", () => {
@@ -444,7 +445,9 @@ describe("rules and tenants in Byzantine mode", () => {
 
 describe("the audit log", () => {
   const entries = (driver: Members, trail: string): Record<string, unknown>[] =>
-    driver.entries().flatMap(([key, record]) => (key.startsWith(`je${trail[0]}`) ? JSON.parse(record.slice(32)) : []));
+    driver
+      .entries()
+      .flatMap(([key, record]) => (key.startsWith(`u\0\x05audite${trail[0]}`) ? JSON.parse(record.slice(32)) : []));
 
   it("has the same entries for all times that the author of a block states", () => {
     const [honest, forged] = [0, 900_000].map((lie) => {

@@ -186,7 +186,7 @@ describe("guardModules", () => {
   });
 
   it("charges a command once, so it fails at the same limit as without the check", () => {
-    const config = { stepsPerCommand: 2500, stepsPerCommit: 6000 };
+    const config = { stepsPerCommand: 4000, stepsPerCommit: 9000 };
     const commands = ["100", "1000", "100", "100", "100"].map((count) => ["busy.fill", count]);
     const [plain, careful] = [[busy], guardModules([busy])].map((modules) =>
       new Driver({ config, modules }).commit(commands),

@@ -46,7 +46,7 @@ describe("ONCE", () => {
       }
       as("cat", "DEL n");
       driver.passDeadlines(100);
-      expect(driver.entries().filter(([key]) => /^(yr.{6})?(o|qr)|^x/s.test(key))).toEqual([]);
+      expect(driver.entries().filter(([key]) => /^x|replies\./.test(key))).toEqual([]);
       expect(driver.machine.census.tenants[0]!.bytes).toBe(0);
     });
     fc.assert(property, { numRuns: 30 });
@@ -111,7 +111,7 @@ describe("ONCE", () => {
     as("root", "USER.DROP cat");
     expect(as("root", "TENANT.DROP shop")).toBe(ONE);
     driver.passDeadlines(DEFAULT_CONFIG.onceKeepMs);
-    expect(driver.entries().filter(([key]) => /^(yr|x)/.test(key))).toEqual([]);
+    expect(driver.entries().filter(([key]) => /^(x|qt)|replies\./.test(key))).toEqual([]);
   });
 
   it("repeats replies and removes keys at maxmemory", () => {

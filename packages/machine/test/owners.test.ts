@@ -75,8 +75,11 @@ describe("a new user with the name of a dropped one", () => {
 it("a dropped user leaves no timer, vote, session, kept reply or deadline", () => {
   const driver = withUsers();
   driver.as("root", "PANEL.SET ops VOTERS bob");
-  const kinds = () =>
-    [...new Set(driver.entries().map(([key]) => key.slice(0, key[0] === "v" ? 2 : 1)))].filter((kind) => kind !== "vc");
+  const kinds = () => [
+    ...new Set(driver.entries().map(([key]) => key[0])),
+    ...driver.kindsOfRecords(),
+    ...driver.recordsOf("votes").filter((key) => key[0] !== "c"),
+  ];
   const before = kinds();
   inSession(driver, "ann", JSON.parse(driver.as("ann", "SESSION.OPEN")), 1, ["ECHO", "kept"]);
   for (const line of [

@@ -35,11 +35,13 @@ describe("a quota of bytes", () => {
   it.each(Object.entries(FILLINGS))("bounds %s, and releases them", (_, filling) => {
     const driver = withTenant(`BYTES ${QUOTA}`);
     for (let at = 0; at < 30; at++) driver.commit(filling(at));
-    expect(sizeOf(driver)).toBeGreaterThan(QUOTA / 2);
+    expect(driver.machine.census.tenants[0]!.bytes).toBeGreaterThan(QUOTA / 2);
     expect(sizeOf(driver)).toBeLessThan(3 * QUOTA);
     driver.commit([["SCRIPT", "FLUSH"], ...["", ...Array(30).keys()].map((at) => ["PANEL.DROP", `p${at}`])]);
     driver.passDeadlines(2 * 24 * 3_600_000);
-    expect(driver.machine.census.tenants[0]!.bytes).toBe(0);
+    // Only the counters of panels and votes stay.
+    expect(driver.recordsOf("scripts", "votes").filter((key) => !/^c[a-z]+$/.test(key))).toEqual([]);
+    expect(driver.machine.census.tenants[0]!.bytes).toBeLessThan(400);
   });
 
   it("is not exceeded by the key of a session", () => {
@@ -108,8 +110,8 @@ describe("a quota of steps", () => {
       driver.cli(line);
     driver.passDeadlines(10);
     driver.user = "default";
-    for (const line of ["USER.DROP ann", "TENANT.DROP shop"]) expect(driver.cli(line)).toBe("(integer) 1");
+    for (const line of ["USER.DROP ann CASCADE", "TENANT.DROP shop"]) expect(driver.cli(line)).toBe("(integer) 1");
     driver.passDeadlines(2000);
-    expect(driver.entries().filter(([key]) => /^(x|yr)/.test(key))).toEqual([]);
+    expect(driver.entries().filter(([key]) => /^(x|y[wj]|o|qt)/.test(key))).toEqual([]);
   });
 });

@@ -88,7 +88,7 @@ it("a feed stays inside its tenant, and ends with it", () => {
   driver.user = "web";
   expect(driver.take("f").slice(1)).toEqual(["SET a 1"]);
   driver.user = "";
-  for (const line of ["USER.DROP web", "TENANT.DROP shop"]) driver.cli(line);
+  for (const line of ["USER.DROP web CASCADE", "TENANT.DROP shop"]) driver.cli(line);
   expect(driver.machine.census.journals).toEqual([]);
 });
 

@@ -125,7 +125,7 @@ it("a connector keeps back the transaction of a deferred key if the feed stops b
   // The deferred key waits for steps of the tenant.
   await send("default", "STEPS.SET 20000", "TENANT.SET shop STEPS 10");
   await send("web", "RENAME big a:big");
-  await send("default", "USER.DROP ann", "TENANT.SET shop STEPS 0", "STEPS.SET 0");
+  await send("default", "USER.SET ann OFF", "TENANT.SET shop STEPS 0", "STEPS.SET 0");
   await send("web", "SET a:flag 1");
   expect(await source.run("XRANGE", "quorate:feed:f", "-", "+")).toMatch(/DEFER.*STOP/);
   expect((await forward()).stderr).toContain("has stopped");
