@@ -1,8 +1,11 @@
 // Work that throws at any call of its meter stops no replica, and changes nothing for another tenant.
+
 import { Budget, commandTable } from "@quorate/machine";
-import { scaled } from "@quorate/test-kit";
+import { SEED, scaled } from "@quorate/test-kit";
 import { afterEach, expect, it } from "vitest";
-import { DEADLINE_LOADS, DUE_MS, hostileUserOf, type Load, MODULES, UPKEEP_LOADS, World } from "./loads.ts";
+import { EXAMPLES, type Example, FAMILIES, userOf } from "./examples.ts";
+import { DEADLINE_LOADS, hostileUserOf, type Load, UPKEEP_LOADS } from "./loads.ts";
+import { DUE_MS, MODULES, World } from "./world.ts";
 
 const { begin, end, step } = Budget.prototype;
 afterEach(() => void Object.assign(Budget.prototype, { begin, end, step }));
@@ -46,7 +49,8 @@ const viewOfAnn = (world: World): string[] => [
   world.as("ann", "INCR writes"),
 ];
 
-it("each registered kind of deadline, hook and projection has a load", () => {
+it("each registered family of commands, and each kind of deadline, hook and projection has an input", () => {
+  expect(FAMILIES.filter((family) => !EXAMPLES.some(({ command }) => command.family === family))).toEqual([]);
   expect(Object.keys(DEADLINE_LOADS).sort()).toEqual([...commandTable(MODULES).deadlines.keys()].sort());
   const { modules } = new World().machine.commands;
   const hooks = modules.flatMap(({ name, endCommit }) => (endCommit ? `${name}.endCommit` : []));
@@ -81,6 +85,53 @@ it.each(Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }))(
     expect(suspensions).toBeGreaterThan(0);
   },
 );
+
+/** Runs the example. The call of the meter with this number throws, counted inside its last command. */
+function runExampleWithFault(example: Example, faultAt: number) {
+  const [world, user] = [new World(), userOf(example)];
+  for (const words of example.lines.slice(0, -1)) world.all(user, [words]);
+  world.passDeadlines(0);
+  world.commit([]);
+  const before = dataOf(world);
+  let [calls, depth, isInCommand] = [0, 0, false];
+  Object.assign(Budget.prototype, {
+    begin(this: Budget, ...args: Parameters<typeof begin>) {
+      if (depth++ === 0) isInCommand = args[0] === "share";
+      begin.apply(this, args);
+    },
+    end(this: Budget) {
+      depth--;
+      end.call(this);
+    },
+    step(this: Budget, count?: number) {
+      if (depth > 0 && isInCommand && ++calls === faultAt) throw new TypeError("injected");
+      step.call(this, count);
+    },
+  });
+  const [reply] = world.all(user, example.lines.slice(-1));
+  Object.assign(Budget.prototype, { begin, end, step });
+  return { world, calls, before, reply: reply! };
+}
+
+/** Without the digests, the counters, and the audit log, which records a failure. */
+const dataOf = (world: World) => world.entries().filter(([key]) => !/^[!m]$|^(u|qn)\0.?audit/.test(key));
+
+it.each(FAMILIES)("a command of the family %s that throws is undone", (family) => {
+  const examples = EXAMPLES.filter(({ command }) => command.family === family);
+  const stride = Math.min(examples.length, scaled({ small: 100, all: 3, long: 1 }));
+  for (const example of examples.filter((_, at) => (at + SEED) % stride === 0)) {
+    const { calls } = runExampleWithFault(example, 0);
+    const distance = Math.ceil(calls / scaled({ small: 2, all: 8, long: 10_000 }));
+    for (let faultAt = calls; faultAt > 0; faultAt -= distance) {
+      const { before, reply, world } = runExampleWithFault(example, faultAt);
+      const what = `${example.lines.at(-1)!.join(" ")}, call ${faultAt}`;
+      // A transaction or a script can continue after a nested command has failed.
+      if (reply.kind === "error" && example.command.within === undefined && example.command.runsScript !== true)
+        expect(dataOf(world), what).toEqual(before);
+      expect([world.miscounted(), world.machine.scrub(), world.machine.census.suspended], what).toEqual([[], true, 0]);
+    }
+  }
+});
 
 it("a module whose hook has failed refuses writes and answers reads, until a retry has sealed its block", () => {
   const { world } = runWithFault("ledger.endCommit", UPKEEP_LOADS["ledger.endCommit"]!, 1);

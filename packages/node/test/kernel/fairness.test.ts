@@ -1,9 +1,14 @@
 // The backlog of one owner does not delay the deadlines of another one.
+import { MemoryStore } from "@quorate/machine";
+import { scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
-import { DEADLINE_LOADS, DUE_MS, hostileUserOf, World } from "./loads.ts";
+import { DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf, UPKEEP_LOADS } from "./loads.ts";
+import { DUE_MS, World } from "./world.ts";
 
 /** Small commits, so that 60 deadlines are a backlog. */
 const CONFIG = { deadlinesPerCommit: 8, stepsPerCommit: 20_000 };
+
+const FAMILY_COPIES = scaled({ small: 2, all: 8, long: 60 });
 
 /** The deadlines of `ann` are due after those of the backlog. */
 function armVictim(world: World, timers: number): void {
@@ -19,13 +24,34 @@ function expectServedAfterTwoCommits(world: World, timers: number): void {
   expect(world.read("ann", "LOCK.HOLDER", "lock")).toContain("second");
 }
 
-it.each(Object.entries(DEADLINE_LOADS))(
-  "beside a backlog of the kind %s, the lock and the timers of another tenant run within two commits",
-  (_, load) => {
+const LOADS = Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS, ...FAMILY_LOADS });
+
+// The load of eviction sets a limit for all tenants.
+it.each(LOADS.filter(([kind]) => kind !== "eviction"))(
+  "beside a backlog of %s, the lock and the timers of another tenant run within two commits",
+  (kind, load) => {
     const world = new World(CONFIG);
     armVictim(world, 2);
-    load.arm(world, hostileUserOf(load), 60);
+    load.arm(world, hostileUserOf(load), kind.startsWith("family") ? FAMILY_COPIES : 60);
     expectServedAfterTwoCommits(world, 2);
+  },
+);
+
+// A tenth of the default limits.
+it.each(Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }))(
+  "in Byzantine mode, a member serves its clients while the cluster works off the %s that it has logged",
+  (_, load) => {
+    const world = new World({ stepsPerSecond: 200_000, stepsPerCommit: 100_000 }, new MemoryStore(), true);
+    load.arm(world, "", 40);
+    const served = [0, DUE_MS].map((pause) => {
+      world.time += pause;
+      // The commands of the load itself may have used the allowance.
+      world.all("", [["DEL", "a"]]);
+      let count = 0;
+      for (let commit = 0; commit < 50; commit++, world.time += 20) if (world.run("DEL", "a").kind !== "error") count++;
+      return count;
+    });
+    expect(Math.min(...served)).toBeGreaterThan(40);
   },
 );
 

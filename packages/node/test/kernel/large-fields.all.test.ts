@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { World } from "./loads.ts";
+import { World } from "./world.ts";
 
 it("fields with the largest names expire under 16 feeds, and no work is suspended", () => {
   const world = new World();

@@ -1,11 +1,14 @@
-// Each pair of loads, together with each event in the life of their owner, leaves a consistent state.
-import { MemoryStore, varint } from "@quorate/machine";
+// Features meet: pairs of loads, pairs of commands, and pairs of users.
+import { keysOf, MemoryStore, printReply, varint } from "@quorate/machine";
 import { SEED, scaled } from "@quorate/test-kit";
+import { encoded } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
-import { DEADLINE_LOADS, DUE_MS, hostileUserOf, UPKEEP_LOADS, World } from "./loads.ts";
+import { copiesOf, EXAMPLES, type Example, grown, subjectsOf, userOf, withWord } from "./examples.ts";
+import { DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf, UPKEEP_LOADS } from "./loads.ts";
+import { DUE_MS, World } from "./world.ts";
 
 const CONFIG = { deadlinesPerCommit: 3, stepsPerCommit: 20_000, reclaimPerCommit: 8 };
-const LOADS = Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS });
+const LOADS = Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS, ...FAMILY_LOADS });
 const USERS = ["eve", "mallory"];
 
 const dropUsers = (world: World): void => {
@@ -29,8 +32,14 @@ const EVENTS: Readonly<Record<string, (world: World) => void>> = {
   },
 };
 
-const PAIRS = LOADS.flatMap((one, at) => LOADS.slice(at).map((other) => [one, other] as const));
-const STRIDE = scaled({ small: 41, all: 3, long: 1 });
+/** Each round has each load once as the first one, and once as the second. */
+const ROUNDS = scaled({ small: 1, all: 1, long: LOADS.length });
+const STRIDE = scaled({ small: 10, all: 1, long: 1 });
+
+const pairsOf = (round: number) =>
+  LOADS.map((one, at) => [one, LOADS[(at + round) % LOADS.length]!] as const).filter(
+    (_, at) => (at + round) % STRIDE === 0,
+  );
 
 /** The records, usage and deadlines of the first tenant `noisy`, whose database is 17. */
 const isOfTenant = (key: string): boolean =>
@@ -39,9 +48,8 @@ const isOfTenant = (key: string): boolean =>
 const isOfFirstUsers = (key: string): boolean => [3, 4].some((id) => key.startsWith(`qo${varint(2 * id)}`));
 
 it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %s", (event, happen) => {
-  for (const [[oneKind, one], [otherKind, other]] of PAIRS.filter(
-    (_, at) => (at + SEED + event.length) % STRIDE === 0,
-  )) {
+  const pairs = Array.from({ length: ROUNDS }, (_, round) => pairsOf(round + SEED + event.length)).flat();
+  for (const [[oneKind, one], [otherKind, other]] of pairs) {
     const what = `${oneKind} and ${otherKind}`;
     const [steady, restarted] = [false, true].map((restarts) => {
       const store = new MemoryStore();
@@ -69,12 +77,110 @@ it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %
         expect(world.machine.census.journals, what).toEqual([]);
       }
       if (event === "namesakes") expect(world.read("eve", "TIMER.LIST"), what).toBe("(empty array)");
-      world.passDeadlines(4 * DUE_MS);
+      world.passDeadlines(11 * DUE_MS);
       return world;
     });
     expect(restarted!.machine.digest, what).toBe(steady!.machine.digest);
     expect(steady!.read("root", "WORK.LIST"), what).toBe("(empty array)");
-    expect(steady!.miscounted(), what).toEqual([]);
-    expect(steady!.machine.census.sessions, what).toBe(0);
+    expect([steady!.miscounted(), steady!.machine.census.sessions], what).toEqual([[], 0]);
+  }
+});
+
+const OF_USERS = EXAMPLES.filter((example) => userOf(example) !== "root");
+const sample = <Item>(items: readonly Item[], stride: number): Item[] =>
+  items.filter((_, at) => (at + SEED) % stride === 0);
+
+it("two writes of a large collection in one commit leave no record after a flush", () => {
+  const writes = OF_USERS.filter(({ command }) => command.flags.includes("write") && command.isForTenants);
+  const keysOfLast = ({ command, lines }: Example) => keysOf(command.keys, lines.at(-1)!);
+  const movers = [
+    ...new Map(writes.filter((each) => keysOfLast(each).length > 1).map((each) => [each.command, each])).values(),
+  ];
+  const isOfCollection = ({ lines }: Example): boolean =>
+    grown(lines.slice(0, -1), 1).some((words, at) => words !== lines[at]);
+  const firsts = writes.filter((each) => isOfCollection(each) && keysOfLast(each).length === 1);
+  for (const first of sample(firsts, scaled({ small: 40, all: 1, long: 1 }))) {
+    const [world, key, last] = [new World({ reclaimPerCommit: 8 }), keysOfLast(first)[0]!, first.lines.at(-1)!];
+    // Only a command that takes the collection as its source matters.
+    const seconds = movers.flatMap((mover) =>
+      keysOfLast(mover).flatMap((source) => {
+        const [words] = withWord(mover.lines.slice(-1), source, key);
+        world.all("eve", [["FLUSHALL"], ...first.lines.slice(0, -1)]);
+        const { keys } = world.machine.census;
+        world.all("eve", [words!]);
+        return world.machine.census.keys > keys ? [words!] : [];
+      }),
+    );
+    const large = grown(first.lines.slice(0, -1), 1500);
+    for (const second of seconds) {
+      world.all("eve", [["FLUSHALL"], ...large]);
+      // A range up to the last element becomes a short one.
+      world.all("eve", [last.map((word) => (word === "-1" ? "2" : word)), second]);
+    }
+    world.all("eve", [["FLUSHALL"]]);
+    world.passDeadlines(DUE_MS);
+    expect(world.entries().filter(([record]) => "gkn".includes(record[0]!)).length, last.join(" ")).toBe(0);
+  }
+});
+
+it.each(
+  LOADS.filter(([kind, load]) => load.isOutsideTenants !== true && kind !== "parts.end" && kind !== "users.release"),
+)("the quota of a tenant bounds what it stores with %s", (_, load) => {
+  const QUOTA = 50_000;
+  const world = new World();
+  world.must("root", `TENANT.SET noisy BYTES ${QUOTA}`);
+  world.filler = "x".repeat(QUOTA / 2);
+  load.arm(world, "eve", scaled({ small: 12, all: 20, long: 100 }));
+  world.passDeadlines(1000);
+  // The change log has its own limit. A quota tolerates twice its size, and feeds have as much again.
+  const size = world.entries().reduce((sum, [key, record]) => sum + (key[0] === "l" ? 0 : record.length), 0);
+  expect(size).toBeLessThan(4 * QUOTA);
+});
+
+it("a reader of all keys changes neither the reply nor the steps of a write of a key", () => {
+  const writes = OF_USERS.filter(
+    ({ command, lines }) => lines.some((words) => subjectsOf(words).length > 0) && command.runsScript !== true,
+  );
+  for (const { lines } of sample(writes, scaled({ small: 25, all: 1, long: 1 }))) {
+    const [alone, beside] = [[], lines].map((attempts) => {
+      const world = new World();
+      world.must("root", "USER.SET reader +@all -@admin resetkeys %R~*");
+      const replies = world.all(
+        "reader",
+        copiesOf(attempts, 1, () => "-of-reader"),
+      );
+      // The random numbers of a command follow from its commit, and both worlds have the same commits.
+      return { world, isAccepted: replies.some(({ kind }) => kind !== "error") };
+    });
+    if (!beside!.isAccepted) continue;
+    const writesOfKeys = lines.filter((words) => {
+      const { flags, keys } = alone!.world.machine.commands.get(words[0]!.toLowerCase())!;
+      return flags.includes("write") && keysOf(keys, words).length > 0;
+    });
+    const [expected, found] = [alone!, beside!].map(({ world }) =>
+      writesOfKeys.map((words) => world.costOf("mallory", words)),
+    );
+    expect(found, lines.join("; ")).toEqual(expected);
+  }
+});
+
+it("a new user with the name of a dropped one gets the replies of a stranger", () => {
+  const stories = OF_USERS.filter(
+    ({ command, lines }) => lines.length > 1 && keysOf(command.keys, lines.at(-1)!).length === 0,
+  );
+  for (const { lines } of sample(stories, scaled({ small: 8, all: 1, long: 1 }))) {
+    const [namesake, stranger] = ["mallory", "trent"].map((user) => {
+      const world = new World();
+      for (const words of lines.slice(0, -1)) world.all("mallory", [words]);
+      // In one commit, because the next one removes what the user has left.
+      const replacement = ["USER.DROP mallory CASCADE", `USER.SET ${user} +@all -@admin`].map((line) =>
+        encoded(line.split(" ")),
+      );
+      return printReply(world.submit([...replacement, encoded(lines.at(-1)!, { user })])[2]!).replaceAll(
+        "trent",
+        "mallory",
+      );
+    });
+    expect(namesake, lines.join("; ")).toBe(stranger);
   }
 });

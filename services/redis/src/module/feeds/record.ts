@@ -237,7 +237,7 @@ function onDue(context: CommandContext, journal: Projection, stepsMax: number): 
   const readyAt =
     (refuses && (meta.isFull !== 0 || isOverQuota)) || (!hasDeferred && fullness(context, journal) >= COPY_SHARE)
       ? Infinity
-      : Math.max(meta.time, allowances.readyAt(payer), tenants.journalsReadyAt);
+      : Math.max(meta.time, allowances.spareAt(payer), tenants.journalsReadyAt);
   projections.schedule(journal, Math.min(meta.time + WAIT_MS, Math.ceil(readyAt)));
   if (readyAt > meta.time) return 0;
   context.bill(payer);

@@ -64,10 +64,12 @@ export function continueWork(context: CommandContext, projection: Projection, st
   if (purged > 0 || (stale === undefined && scan === 0)) return purged;
   const [payer, tenant] = [stale === undefined ? builder - 1 : NO_MEMBER, tenants.at(meta.database)];
   const isOverQuota = tenant !== undefined && tenant.bytes > 0 && tenants.usageOf(meta.database).bytes > tenant.bytes;
+  // The commands of a member come first. Timers have no such claim to the shared allowance.
+  const payerReadyAt = payer === NO_MEMBER ? allowances.readyAt(payer) : allowances.spareAt(payer);
   const readyAt =
     stale === undefined && (meta.isFull !== 0 || isOverQuota)
       ? Number.POSITIVE_INFINITY
-      : Math.max(meta.time, allowances.readyAt(payer), tenant === undefined ? 0 : tenants.readyAt(tenant, false));
+      : Math.max(meta.time, payerReadyAt, tenant === undefined ? 0 : tenants.readyAt(tenant, false));
   projections.schedule(projection, Math.min(meta.time + WAIT_MS_MAX, Math.ceil(readyAt)));
   if (readyAt > meta.time) return 0;
   context.bill(payer);

@@ -1,0 +1,99 @@
+// Runs the worst inputs on a machine with a sixteenth of the default limits, and prints the name of each before it runs.
+import { DEFAULT_CONFIG, type Entry, MemoryStore, type Range, type Write } from "@quorate/machine";
+import { copiesOf, EXAMPLES, userOf } from "./examples.ts";
+import { DEADLINE_LOADS, hostileUserOf, UPKEEP_LOADS } from "./loads.ts";
+import { DUE_MS, World } from "./world.ts";
+import { type Input, inputsOf, productsOf } from "./worst.ts";
+
+const [stride = 1, seed = 0] = process.argv.slice(2).map(Number);
+
+const SCALED = /Bytes(PerCommand|PerCommit)$|^(value|command|part|reply)BytesMax|^stepsPer(Command|Query|Commit)/;
+const CONFIG = {
+  ...DEFAULT_CONFIG,
+  ...Object.fromEntries(
+    Object.entries(DEFAULT_CONFIG).flatMap(([name, limit]) => (SCALED.test(name) ? [[name, limit / 16]] : [])),
+  ),
+};
+/** Together, so many of the largest values exceed the heap. */
+const COPIES = 160;
+
+/** Keeps large records outside of the heap, as a store on disk does. */
+class OffHeapStore extends MemoryStore {
+  readonly #large = new Map<string, Buffer>();
+
+  override commit(index: number, writes: readonly Write[]): void {
+    const small = writes.map(([key, value]): Write => {
+      this.#large.delete(key);
+      if (value === undefined || value.length < 1024)
+        return [key, value && Buffer.from(value, "latin1").toString("latin1")];
+      this.#large.set(key, Buffer.from(value, "latin1"));
+      return [key, ""];
+    });
+    super.commit(index, small);
+  }
+
+  override get(key: string): string | undefined {
+    return this.#large.get(key)?.toString("latin1") ?? super.get(key);
+  }
+
+  override range(range: Range): Entry[] {
+    const entries: Entry[] = [];
+    let bytes = 0;
+    for (const [key] of super.range(range)) {
+      entries.push([key, this.get(key)!]);
+      bytes += entries.at(-1)![1].length;
+      if (bytes >= (range.bytesMax ?? Infinity)) break;
+    }
+    return entries;
+  }
+}
+
+function start(name: string): World {
+  console.log(name);
+  return new World(CONFIG, new OffHeapStore());
+}
+
+function finish(world: World): void {
+  world.time += 2 * DUE_MS;
+  for (let commits = 0; commits < 50 && (world.nextDeadline ?? Infinity) <= world.time; commits++) world.commit([]);
+  if (world.machine.census.suspended > 0) throw new Error(world.read("", "WORK.LIST"));
+}
+
+/** The families and words whose copies have run. */
+const copied = new Set<string>();
+
+/** Alone, as a query, and many times in one commit. If the input leaves a deadline, many copies of it are due together. */
+function run({ lines, name }: Input, user: string, family: string): void {
+  const world = start(name);
+  const last = lines.at(-1)!;
+  const replies = lines.map((words) => world.all(user, [words])[0]!);
+  world.user = user;
+  world.query(last);
+  if (replies.at(-1)!.kind !== "error") world.commit(Array.from({ length: 8 }, () => last));
+  const group = family + name.slice(name.lastIndexOf(": "));
+  const isKept = replies.every(({ kind }) => kind !== "error") && world.entries().some(([key]) => key[0] === "x");
+  if (isKept && name.includes(": long ") && !copied.has(group)) {
+    copied.add(group);
+    for (let copy = 0; copy < COPIES; copy++)
+      world.all(
+        user,
+        copiesOf(lines, 1, () => world.newName()),
+      );
+  }
+  finish(world);
+}
+
+const isChosen = (at: number): boolean => (at + seed) % stride === 0;
+
+for (const [kind, load] of Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS })) {
+  const world = start(`the load of ${kind}`);
+  world.filler = "x".repeat(CONFIG.valueBytesMax);
+  for (let copy = 0; copy < COPIES; copy += 8) load.arm(world, hostileUserOf(load), 8);
+  finish(world);
+}
+for (const input of productsOf(CONFIG)) run(input, "eve", "json");
+let count = 0;
+for (const example of EXAMPLES)
+  for (const input of inputsOf(example, CONFIG))
+    if (isChosen(count++)) run(input, userOf(example), example.command.family);
+console.log("finished");

@@ -1,0 +1,111 @@
+// On three processes with a small heap, one tenant runs the worst inputs. The locks and timers of another tenant keep working.
+import { DEFAULT_CONFIG, OK, type Reply } from "@quorate/machine";
+import { pause, RespClient, SEED, scaled } from "@quorate/test-kit";
+import { splitLine } from "@quorate/test-kit/driver";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { expect, it } from "vitest";
+import { EXAMPLES, userOf, type Words } from "./examples.ts";
+import { DEADLINE_LOADS, UPKEEP_LOADS } from "./loads.ts";
+import { World } from "./world.ts";
+import { inputsOf, productsOf } from "./worst.ts";
+
+const LOAD_MS = scaled({ small: 10_000, all: 15_000, long: 300_000 });
+const DELAY_MS = 50;
+
+/** Keeps the commands of `eve` for a real cluster. */
+class Recorder extends World {
+  readonly lines: Words[] = [];
+
+  override all(user: string, commands: readonly Words[]): readonly Reply[] {
+    if (user === "eve") this.lines.push(...commands);
+    return commands.map(() => OK);
+  }
+
+  override as(user: string, line: string): string {
+    this.all(user, [splitLine(line)]);
+    return "OK";
+  }
+}
+
+/** Without an end. Each load or product of large inputs is followed by some of the inputs from examples. */
+function* worstInputs(): Generator<readonly Words[], never> {
+  const loads = Object.values({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }).filter((load) => load.isOutsideTenants !== true);
+  const examples = EXAMPLES.filter((example) => userOf(example) === "eve" && example.command.blocks === undefined);
+  const products = productsOf(DEFAULT_CONFIG);
+  for (let turn = SEED; ; turn++) {
+    const recorder = new Recorder();
+    recorder.filler = "x".repeat(turn % 2 === 0 ? DEFAULT_CONFIG.valueBytesMax : 100);
+    loads[(turn >> 1) % loads.length]!.arm(recorder, "eve", turn % 2 === 0 ? 4 : 500);
+    yield recorder.lines;
+    yield [...products[turn % products.length]!.lines, ["FT.DROPINDEX", "numbers"]];
+    for (let at = 0; at < 4; at++) {
+      const inputs = inputsOf(examples[(97 * (4 * turn + at)) % examples.length]!, DEFAULT_CONFIG);
+      yield inputs[turn % inputs.length]!.lines;
+    }
+  }
+}
+
+/** The milliseconds by which a timer and the end of a lease are late, as a client sees them. */
+async function measure(client: RespClient, until: number): Promise<Record<"timer" | "lock", number[]>> {
+  const delays = { timer: [] as number[], lock: [] as number[] };
+  do {
+    let start = performance.now();
+    expect(await client.run("TIMER.SET", "job", String(DELAY_MS), "RPUSH", "done", "1")).toBe("OK");
+    expect(await client.run("BLPOP", "done", "0")).toContain("done");
+    delays.timer.push(performance.now() - start - DELAY_MS);
+    start = performance.now();
+    const queue =
+      "redis.call('lock.try', 'lock', 'a', ARGV[1]) return redis.call('lock.wait', 'lock', 'b', 600000, 600000)";
+    expect(await client.run("EVAL", queue, "0", String(DELAY_MS))).toBe("[nil :1]");
+    while (!(await client.run("LOCK.HOLDER", "lock")).includes('"b"')) await pause(5);
+    delays.lock.push(performance.now() - start - DELAY_MS);
+    expect(await client.run("LOCK.LEAVE", "lock", "b")).toBe(":1");
+  } while (performance.now() < until);
+  return delays;
+}
+
+function report(when: string, delays: Record<string, number[]>): void {
+  for (const [what, all] of Object.entries(delays)) {
+    const [median, longest] = [all.length >> 1, -1].map((at) => Math.round(all.toSorted((a, b) => a - b).at(at)!));
+    console.log(`${what} ${when}: median ${median} ms, longest ${longest} ms, of ${all.length}`);
+  }
+}
+
+it(
+  "a hostile tenant ends no replica, and stops no lock or timer of its neighbour",
+  async () => {
+    const cluster = await startProcessCluster({ nodeFlags: ["--max-old-space-size=512"] });
+    const tokenOf = (user: string): string => user.padEnd(32, "0");
+    async function signIn(user: string, replica: number): Promise<RespClient> {
+      const client = await RespClient.connect(cluster.redisPort(replica));
+      expect(await client.run("AUTH", tokenOf(user))).toBe("OK");
+      return client;
+    }
+    await (await RespClient.connect(cluster.redisPort(0))).run("USER.SET", "root", "TOKEN", tokenOf("root"), "+@all");
+    const root = await signIn("root", 0);
+    for (const user of ["ann", "eve"]) {
+      await root.run("TENANT.SET", user);
+      await root.run("USER.SET", user, "TOKEN", tokenOf(user), "+@all", "TENANT", user);
+    }
+    const [ann, eve] = [await signIn("ann", 1), await signIn("eve", 0)];
+    report("alone", await measure(ann, performance.now() + LOAD_MS / 10));
+    const until = performance.now() + LOAD_MS;
+    let count = 0;
+    async function attack(): Promise<void> {
+      for (const lines of worstInputs()) {
+        if (performance.now() > until) return;
+        for (const words of lines) eve.send(words);
+        await eve.replies(lines.length);
+        count++;
+      }
+    }
+    const [delays] = await Promise.all([measure(ann, until), attack()]);
+    report(`beside ${count} inputs`, delays);
+    for (let replica = 0; replica < cluster.size; replica++) {
+      expect(cluster.process(replica).exitCode).toBeNull();
+      expect(await (await signIn("ann", replica)).run("INCR", "alive")).toBe(`:${replica + 1}`);
+    }
+    expect(await root.run("WORK.LIST")).toBe("[]");
+  },
+  LOAD_MS + 300_000,
+);

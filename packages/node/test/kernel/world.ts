@@ -1,0 +1,129 @@
+// A machine with all services, for the checks of the kernel. A module in `MODULES` gets all checks from its examples.
+import {
+  Budget,
+  type CommandDefinition,
+  type MachineConfig,
+  MemoryStore,
+  NO_KEYS,
+  OK,
+  POSTPONED,
+  printReply,
+  type Reply,
+  type Store,
+} from "@quorate/machine";
+import { searchModule } from "@quorate/search/module";
+import { clusterOf, Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
+import { presenceModule } from "../../../../examples/presence/presence.ts";
+import { moduleFor } from "../../../../services/ledger/test/module/driver.ts";
+import { Wallet } from "../../../../services/ledger/test/wallet.ts";
+import { Key } from "../../../machine/test/polls/fixtures.ts";
+
+/** All loads are due after this time. */
+export const DUE_MS = 60_000;
+const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
+
+/** Only a ledger with stake sets this deadline itself. */
+const armStake: CommandDefinition = {
+  name: "ARM.STAKE",
+  arity: 2,
+  flags: ["write"],
+  keys: NO_KEYS,
+  summary: "",
+  syntax: "",
+  examples: [{ run: "ARM.STAKE id", reply: "OK" }],
+  run(context, [id]) {
+    context.records({ name: "ledger" }).setDeadline("ledger.stake", id!, context.time + DUE_MS);
+    return OK;
+  },
+};
+
+export const MODULES = [
+  searchModule,
+  moduleFor([new Wallet(1)], { emptyBlockSeconds: DUE_MS / 1000 }),
+  presenceModule,
+  moduleOf({ name: "arm", title: "", commands: [armStake] }),
+];
+
+/** `root` administers. `ann` is in the tenant `shop`, `eve` in the tenant `noisy`, and `mallory` in none. */
+export class World extends Driver {
+  readonly wallet = new Wallet(1);
+  /** Loads put it wherever a client chooses a text that the state keeps. */
+  filler = "kept";
+  #names = 0;
+
+  /** A Byzantine one has four members and no users. */
+  constructor(config: Partial<MachineConfig> = {}, store: Store = new MemoryStore(), isByzantine = false) {
+    const cluster = { ...(isByzantine ? clusterOf(4, 1) : clusterOf(1)), verify: () => true };
+    super({ config, store, cacheBytes: 4 * 1024 * 1024, modules: MODULES, cluster });
+    if (this.machine.index > 0 || isByzantine) return;
+    this.must("", `USER.SET root HASH ${HASH} +@all`);
+    for (const line of ["TENANT.SET shop", "TENANT.SET noisy", "USER.SET ann +@all TENANT shop"])
+      this.must("root", line);
+    for (const user of ["eve", "mallory"]) this.create(user);
+  }
+
+  create(user: string): string {
+    const tenant = user === "eve" ? "TENANT noisy" : "";
+    return this.as("root", `USER.SET ${user} +@all -@admin KEY ${new Key(1).voter.slice(4)} ${tenant}`);
+  }
+
+  as(user: string, line: string): string {
+    this.user = user;
+    return this.cli(line);
+  }
+
+  must(user: string, line: string): string {
+    const reply = this.as(user, line);
+    if (reply.startsWith("(error)")) throw new Error(`${user}: ${line}: ${reply}`);
+    return reply;
+  }
+
+  read(user: string, ...words: string[]): string {
+    this.user = user;
+    const reply = this.query(words);
+    return "kind" in reply ? printReply(reply) : "deadline";
+  }
+
+  /** Runs so many commands in one commit. Each gets a name that no earlier one had. */
+  many(user: string, count: number, wordsOf: (name: string) => readonly string[]): void {
+    this.all(
+      user,
+      Array.from({ length: count }, () => wordsOf(this.newName())),
+    );
+  }
+
+  /** Runs the commands in one commit, and those that it postpones in further ones. */
+  all(user: string, commands: readonly (readonly string[])[]): readonly Reply[] {
+    return this.submit(commands.map((words) => encoded(words, { user })));
+  }
+
+  submit(payload: readonly Uint8Array[]): readonly Reply[] {
+    const replies: Reply[] = [];
+    do {
+      const applied = this.apply(payload.slice(replies.length)).filter((reply) => reply !== POSTPONED);
+      // The member has used its allowance.
+      if (applied.length === 0 && payload.length > 0) this.time += 100;
+      for (const reply of applied) replies.push(reply);
+    } while (replies.length < payload.length);
+    return replies;
+  }
+
+  /** The reply of a command, and its steps. */
+  costOf(user: string, words: readonly string[]): readonly [Reply, number] {
+    const { step } = Budget.prototype;
+    let steps = 0;
+    Budget.prototype.step = function (count = 1) {
+      steps += count;
+      step.call(this, count);
+    };
+    try {
+      return [this.all(user, [words])[0]!, steps];
+    } finally {
+      Budget.prototype.step = step;
+    }
+  }
+
+  newName(): string {
+    return `k${this.#names++}`;
+  }
+}
