@@ -91,6 +91,7 @@ export function encodeUtf8(text: string): Uint8Array {
 /** Decodes UTF-8. Returns undefined unless the bytes are well-formed and in shortest form. */
 export function decodeUtf8(bytes: Uint8Array): string | undefined {
   let text = "";
+  const points: number[] = [];
   for (let at = 0; at < bytes.length; ) {
     const first = bytes[at]!;
     const length =
@@ -103,11 +104,14 @@ export function decodeUtf8(bytes: Uint8Array): string | undefined {
       point = (point << 6) | (byte & 0x3f);
     }
     if (point < CODE_POINT_MIN[length]! || point > 0x10ffff || (point >= 0xd800 && point <= 0xdfff)) return undefined;
-    text += String.fromCodePoint(point);
+    if (points.push(point) === POINTS_AT_ONCE) text += String.fromCodePoint(...points.splice(0));
     at += length;
   }
-  return text;
+  return text + String.fromCodePoint(...points);
 }
+
+/** V8 keeps 32 bytes for each addition to a string. */
+const POINTS_AT_ONCE = 4096;
 
 /** The smallest code point that needs this many bytes. */
 const CODE_POINT_MIN: readonly number[] = [0, 0, 0x80, 0x800, 0x10000];
