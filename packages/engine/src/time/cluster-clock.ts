@@ -175,11 +175,12 @@ export class ClusterClock {
 
   /**
    * Limits the member's clock to the majority's time. A fast clock of an absent member must not later form a majority
-   * with other wrong clocks.
+   * with other wrong clocks. Its count ends, because it would follow the local clock, whatever the speed of that clock.
    */
   linkDown(member: AuthorIndex, now: Millis, wall: Millis): void {
     this.#walls.reports.delete(member);
     this.#counts.reports.delete(member);
+    this.#counts.set(member, undefined);
     const known = this.#walls.offsets[member];
     if (known === undefined) return;
     this.#silent.set(member, now);

@@ -10,7 +10,7 @@ import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { WALL_EPOCH_MS } from "../../world/clock.ts";
 import { randomFaults } from "../random-faults.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectNote, expectThat, when } from "./expect.ts";
+import { expectNote, expectThat, noteWrite, when } from "./expect.ts";
 
 const lateFrames: Scenario = defineScenario({
   name: "late-frames",
@@ -299,6 +299,27 @@ const timeReturns: Scenario = defineScenario({
   ],
 });
 
+/** Seed 106 of the scenario `members`. */
+const fastClockInPartition: Scenario = defineScenario({
+  name: "fast-clock-in-partition",
+  about: "a clock runs fast in a partition, and two members stay down afterwards: the others sign its blocks at once",
+  stakes: [3, 3, 2, 2, 2, 2],
+  fault: { crash: 2, byzantine: 3 },
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  faults: [
+    { at: 2_000, fault: { verb: "partition", groups: [[0], [1, 2, 3, 4, 5]] } },
+    { at: 3_000, fault: { verb: "skew", member: 0, rate: 2 } },
+  ],
+  staysDown: [1, 2],
+  chaosMs: [12_000, 12_000],
+  calmMs: 3_000,
+  script: (run) => {
+    run.submit(0, ["SET", "first", 1]);
+    run.after(14_000, () => noteWrite(run, 0, "write"));
+  },
+  check: (run) => expectNote(run, "write", { most: 500 }),
+});
+
 function wrongTogether(members: number): readonly TimedFault[] {
   return Array.from({ length: 8 }, (_, nth) => nth).flatMap((nth) =>
     Array.from({ length: members }, (_, member): TimedFault => {
@@ -317,6 +338,7 @@ export const LINKS_AND_CLOCKS: readonly Scenario[] = [
   allClocksWrong,
   allClocksWrongByzantine,
   clockMinority,
+  fastClockInPartition,
   timeJump,
   timeJumpByzantine,
   timeReturns,
