@@ -99,4 +99,5 @@ export { Recovery } from "./sync/recovery.ts";
 export { ClusterClock } from "./time/cluster-clock.ts";
 export { FIRST_PLACE, type Place, SnapshotReader } from "./transfer/snapshot-reader.ts";
 export { StateCopy } from "./transfer/state-copy.ts";
+export { StateReceiver } from "./transfer/state-receiver.ts";
 export { TargetSearch, targetStatement } from "./transfer/target-search.ts";

@@ -22,7 +22,7 @@ import type {
 } from "@quorate/core";
 import type { GraphRound } from "./dag/graph.ts";
 import { Attester, statementOf } from "./epochs/attestations.ts";
-import { Ends } from "./epochs/ends.ts";
+import { Ends, stakeOf } from "./epochs/ends.ts";
 import {
   commitOf,
   cryptoOf,
@@ -974,8 +974,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   /** Whether a quorum of the newest epoch has its first state on disk. */
   get isSucceeded(): boolean {
     const { committee, epoch } = this.#ends;
-    const stake = epoch.members.reduce((sum, { number, stake }) => sum + (this.#started.has(number) ? stake : 0), 0);
-    return stake >= committee.thresholds.quorum;
+    return stakeOf(epoch, [...this.#started]) >= committee.thresholds.quorum;
   }
 
   #retire(): void {

@@ -11,6 +11,7 @@ import {
   READY,
   Source,
   StateCopy,
+  StateReceiver,
   TargetSearch,
 } from "@quorate/engine/internals";
 import { randomTransferScenario } from "../src/scenario/random-transfers.ts";
@@ -75,6 +76,14 @@ export const TRANSFER_CANARIES: readonly Canary[] = [
     sabotage: () => replace(Source.prototype, "windowPieces", 1),
     verdict: "no-progress",
     report: /not quiet/,
+  },
+  {
+    name: "copy-without-limit",
+    about: "a replica continues a copy for ever although all of its sources may be Byzantine",
+    scenario: randomTransferScenario,
+    sabotage: () => replace(StateReceiver.prototype, "isLate", () => false),
+    verdict: "no-progress",
+    report: /not quiet|true reads/,
   },
   {
     name: "chunk-not-checked",

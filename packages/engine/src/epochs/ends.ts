@@ -28,6 +28,10 @@ interface Signing {
   readonly signatures: Map<MemberNumber, Uint8Array>;
 }
 
+export function stakeOf({ members }: Epoch, numbers: readonly MemberNumber[]): number {
+  return members.reduce((sum, { number, stake }) => sum + (numbers.includes(number) ? stake : 0), 0);
+}
+
 export class Ends {
   readonly #cluster: string;
   readonly #keys: Keys;

@@ -10,7 +10,7 @@ import type { Batch } from "../observers/relay.ts";
 import type { Loop, Ticket } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
 import { isProven } from "./attestations.ts";
-import type { Ends } from "./ends.ts";
+import { type Ends, stakeOf } from "./ends.ts";
 import { type Attested, type Claim, FOLLOW, type Frame, type FrameOf, NO_OFFER, OFFER, type PIECE } from "./frames.ts";
 import type { Handover } from "./handover.ts";
 import { decodeCommits, type EpochCommit, type EpochPoint, type History, pointOf } from "./history.ts";
@@ -126,9 +126,8 @@ export class Follower<T extends Ticket> {
    */
   get needsState(): boolean {
     if (this.index === 0) return true;
-    const { fault, members } = this.#ports.ends.epoch;
-    const stake = members.reduce((sum, { number, stake }) => sum + (this.#lacking.has(number) ? stake : 0), 0);
-    if (fault.byzantine > 0 && stake > fault.byzantine) return true;
+    const { epoch } = this.#ports.ends;
+    if (epoch.fault.byzantine > 0 && stakeOf(epoch, [...this.#lacking]) > epoch.fault.byzantine) return true;
     if (this.#lacking.size === 0) return false;
     const sources = this.#ports.sources();
     return this.#failures >= sources.length && sources.some((source) => this.#lacking.has(source));

@@ -78,8 +78,9 @@ interface Page {
 interface Source {
   readonly number: MemberNumber;
   requests: { readonly chunks: readonly Chunk[]; readonly size: number; readonly at: Millis }[];
-  /** The page that the source owes. */
+  /** The page that the source owes, and since when. */
   page: Page | undefined;
+  pageAskedAt: Millis;
   /** Bytes that may be requested at a time. It tends to twice the rate times the round trip. */
   window: number;
   /** The last and the shortest time for an answer. */
@@ -139,8 +140,16 @@ export class StateCopy {
   }
 
   add(number: MemberNumber, now: Millis): void {
-    const times = { answerMs: 0, answerMsMin: Number.POSITIVE_INFINITY, heardAt: now, lostAt: undefined };
-    this.#sources.push({ number, requests: [], page: undefined, window: this.options.chunkBytes, bytes: 0, ...times });
+    const times = { answerMs: 0, answerMsMin: Number.POSITIVE_INFINITY, pageAskedAt: now, heardAt: now };
+    this.#sources.push({
+      number,
+      requests: [],
+      page: undefined,
+      window: this.options.chunkBytes,
+      bytes: 0,
+      lostAt: undefined,
+      ...times,
+    });
   }
 
   /** The source has closed its snapshot. */
@@ -183,7 +192,7 @@ export class StateCopy {
     if (this.#sources.length === 0 || (page !== undefined && !this.#mayBeProven(page, this.#sources))) return "stuck";
     const linked = this.#sources.filter(({ lostAt }) => lostAt === undefined);
     if (page !== undefined && this.#listed.length < LISTED_CHUNKS_MAX) this.#askForPage(page, linked, now);
-    for (const source of linked) this.#askForChunks(source, now);
+    for (const source of linked) if (now < this.#pageDueAt(source)) this.#askForChunks(source, now);
     for (const source of this.#sources) this.#isDue(this.#deadlineOf(source), now);
     return "copying";
   }
@@ -207,7 +216,14 @@ export class StateCopy {
   }
 
   #deadlineOf(source: Source): Millis {
-    return source.lostAt ?? (owes(source) ? source.heardAt + this.options.silenceMs : Number.POSITIVE_INFINITY);
+    const { silenceMs } = this.options;
+    if (source.lostAt !== undefined || !owes(source)) return source.lostAt ?? Number.POSITIVE_INFINITY;
+    return Math.min(source.heardAt, this.#pageDueAt(source)) + silenceMs;
+  }
+
+  /** From then on, the source gets no further request for chunks, and its chunks do not excuse the missing page. */
+  #pageDueAt({ page, pageAskedAt }: Source): Millis {
+    return page === undefined ? Number.POSITIVE_INFINITY : pageAskedAt + this.options.silenceMs;
   }
 
   #drop(source: Source, mark: "snapshot-refused" | "snapshot-source-lost"): void {
@@ -269,6 +285,7 @@ export class StateCopy {
       if (!isLate && this.#mayBeProven(page, asked)) return;
       this.#send(source, { kind: PAGE_REQUEST, id: target.id, from: page.from, chunkBytes }, now);
       source.page = page;
+      source.pageAskedAt = now;
     }
   }
 

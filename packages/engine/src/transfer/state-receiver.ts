@@ -16,8 +16,8 @@ import { type Answer, type Need, type SearchPorts, type Target, TargetSearch } f
 /** Each failed copy doubles the time for which a source may be silent, because a narrow link may be the cause. */
 const SILENCE_MS_MIN: Millis = 5000;
 const SILENCE_MS_MAX: Millis = 20_000;
-/** A single source could list chunks for ever. Each copy that takes too long doubles the limit. */
-const SINGLE_SOURCE_MS: Millis = 600_000;
+/** Byzantine sources could supply chunks slowly, or list them for ever. Each copy that takes too long doubles this limit. */
+const DOUBTFUL_MS: Millis = 10_000;
 /** The pause after a copy that the machine has refused. The own disk may be full. */
 const PAUSE_MS: Millis = 1000;
 export const REPORT_EVERY_MS: Millis = 1000;
@@ -38,9 +38,11 @@ export class StateReceiver<T extends Ticket> {
   readonly #ports: ReceiverPorts<T>;
   readonly #search: TargetSearch;
   #copy: StateCopy | undefined;
-  /** Defined if only one source speaks for the manifest: when its time is over. */
-  #singleUntil: Millis | undefined;
-  #singleMs = SINGLE_SOURCE_MS;
+  /** Only one source speaks for the manifest. */
+  #isSingle = false;
+  /** Defined if all sources of the copy may be Byzantine: when their time is over. */
+  #doubtfulUntil: Millis | undefined;
+  #doubtfulMs = DOUBTFUL_MS;
   #lastSingle: MemberNumber = -1;
   /** Copies that have failed since the last complete one. */
   #failures = 0;
@@ -98,7 +100,7 @@ export class StateReceiver<T extends Ticket> {
   received(from: MemberNumber, frame: Answer | Supply, now: Millis): void {
     const copy = this.#copy;
     if (frame.kind === PAGE || frame.kind === CHUNKS) copy?.received(from, frame, now);
-    else if (this.#search.received(from, frame) && this.#singleUntil === undefined) copy!.add(from, now);
+    else if (this.#search.received(from, frame) && !this.#isSingle) copy!.add(from, now);
     else if (frame.kind === NO_TARGET && frame.id === copy?.options.target.id) copy.refused(from);
   }
 
@@ -117,14 +119,14 @@ export class StateReceiver<T extends Ticket> {
       return undefined;
     }
     if (target.epoch === this.#ports.ends.epoch) this.#search.askOthers();
-    const isLate = now >= (this.#singleUntil ?? Number.POSITIVE_INFINITY);
-    const progress = isLate ? "stuck" : copy.run(now);
+    const isLate = this.isLate(copy, now);
+    const progress = isLate || (this.#isSingle && this.#search.hasHonestOffers) ? "stuck" : copy.run(now);
     if (progress === "copying") {
       if (now >= this.#reportAt) this.#report(copy, now);
       this.wakeAt = Math.min(copy.wakeAt, this.#reportAt);
       return undefined;
     }
-    if (isLate) this.#singleMs *= 2;
+    if (isLate) this.#doubtfulMs *= 2;
     const { fetchedBytes, doneBytes } = copy.status(now);
     const facts = { commit: target.claim.last, doneBytes, fetchedBytes };
     this.#endCopy();
@@ -135,6 +137,7 @@ export class StateReceiver<T extends Ticket> {
       this.#search.end(copy.sources);
       this.#search.narrow();
       this.#failures = 0;
+      this.#doubtfulMs = DOUBTFUL_MS;
       this.#dropLeftover();
       this.stop(now);
       return { ...target, sources: copy.sources, tookMs };
@@ -149,18 +152,25 @@ export class StateReceiver<T extends Ticket> {
     return undefined;
   }
 
+  /** The newest epoch counts, because a source may have become Byzantine since the choice of the target. */
+  isLate({ sources, startedAt }: StateCopy, now: Millis): boolean {
+    if (this.#search.isHonest(this.#ports.ends.epoch, sources)) this.#doubtfulUntil = undefined;
+    else this.#doubtfulUntil ??= now + Math.max(this.#doubtfulMs, now - startedAt);
+    return now >= (this.#doubtfulUntil ?? Number.POSITIVE_INFINITY);
+  }
+
   #begin(now: Millis, need: Need): StateCopy | undefined {
     const { history, machine, mark, tuning } = this.#ports;
     const target = this.#search.run(now, need);
     if (target === undefined) return undefined;
     let { sources } = target;
     // The new members may be too few to prove a manifest, or the one that failed. The End still proves the whole state.
-    if (target.isEndState && (this.#failures > 0 || !this.#search.isHonest(target.epoch, sources))) {
+    const mayLackProof = this.#failures > 0 || !this.#search.isHonest(target.epoch, sources);
+    const isSingle = (this.#isSingle = target.isEndState && mayLackProof && !this.#search.hasHonestOffers);
+    if (isSingle) {
       this.#lastSingle = sources.find((member) => member > this.#lastSingle) ?? sources[0]!;
-      this.#singleUntil = now + this.#singleMs;
       sources = [this.#lastSingle];
     }
-    const isSingle = this.#singleUntil !== undefined;
     mark("snapshot-chosen", {
       commit: target.claim.last,
       sources: sources.join(),
@@ -193,7 +203,7 @@ export class StateReceiver<T extends Ticket> {
 
   #endCopy(): void {
     for (const local of this.#copy?.options.locals ?? []) local.close();
-    this.#copy = this.#singleUntil = undefined;
+    this.#copy = this.#doubtfulUntil = undefined;
   }
 
   #dropLeftover(): void {

@@ -12,7 +12,7 @@ import {
   toHex,
 } from "@quorate/core";
 import { statementOf } from "../epochs/attestations.ts";
-import type { Ends } from "../epochs/ends.ts";
+import { type Ends, stakeOf } from "../epochs/ends.ts";
 import {
   type Claim,
   type Frame,
@@ -74,6 +74,8 @@ interface Request {
   readonly epoch: Epoch;
   readonly askedAt: Millis;
   readonly answers: Map<MemberNumber, Offer | "open" | "refused">;
+  /** The members that have offered any state. */
+  readonly offerers: MemberNumber[];
   /** Slower members are not awaited after this time. */
   endsAt: Millis | undefined;
   /** The name of the chosen offer. */
@@ -86,10 +88,6 @@ export function targetStatement(keys: Keys, epoch: number, claim: Claim, id: num
 
 export function isEndState({ last: end }: Ends, { digest, last, point }: Claim): boolean {
   return point.length === 0 && end?.next.start === last && end.digest === digest;
-}
-
-export function stakeOf({ members }: Epoch, numbers: readonly MemberNumber[]): number {
-  return members.reduce((sum, { number, stake }) => sum + (numbers.includes(number) ? stake : 0), 0);
 }
 
 export class TargetSearch {
@@ -108,6 +106,12 @@ export class TargetSearch {
 
   get isActive(): boolean {
     return this.#request !== undefined;
+  }
+
+  /** Whether the honest members that have answered can prove a target without any other member. */
+  get hasHonestOffers(): boolean {
+    const { epoch, offerers } = this.#request!;
+    return stakeOf(epoch, offerers) > 2 * epoch.fault.byzantine;
   }
 
   /** Call it until it returns a target. */
@@ -156,6 +160,7 @@ export class TargetSearch {
     if (request?.frame.id !== answer.id || request.answers.get(from) !== "open") return false;
     const offer = answer.kind === NO_TARGET ? "refused" : this.#check(from, answer, request);
     request.answers.set(from, offer);
+    if (offer !== "refused") request.offerers.push(from);
     if (request.chosen === undefined || offer === "refused") return false;
     if (offer.name !== request.chosen) this.#release(from, false);
     return offer.name === request.chosen;
@@ -213,6 +218,7 @@ export class TargetSearch {
       epoch: ends.epoch,
       askedAt: now,
       answers: new Map(),
+      offerers: [],
       endsAt: undefined,
       chosen: undefined,
     };
@@ -243,7 +249,7 @@ export class TargetSearch {
       );
     const proven = offers
       .map(([, offer]) => offer)
-      .filter((offer) => isBacked(offer, false) || isEndState(this.#ports.ends, offer.claim))
+      .filter((offer) => isBacked(offer, false) || (!this.hasHonestOffers && isEndState(this.#ports.ends, offer.claim)))
       .sort((left, right) => right.claim.last - left.claim.last);
     return proven.find((offer) => frame.resumes && isBacked(offer, true)) ?? proven[0];
   }

@@ -12,6 +12,7 @@ import { toyKeys } from "../world/toy-crypto.ts";
 import { Adversary, type Coalition } from "./adversary.ts";
 import { BadCommands } from "./bad-commands.ts";
 import { type Attacker, refusedForward, StateMemory, tamperWith } from "./epoch-attacks.ts";
+import { Stall } from "./scripted-source.ts";
 
 export interface ByzantineMemberOptions {
   readonly coalition: Coalition;
@@ -34,21 +35,24 @@ export class ByzantineMember implements Endpoint {
   readonly replica: Replica;
   readonly #options: ByzantineMemberOptions;
   readonly #memory: StateMemory;
+  readonly #stall: Stall;
   /** Of the newest epoch that the replica knows. Undefined if that epoch lacks this member. */
   #seat: { readonly epoch: Epoch; readonly adversary: Adversary | undefined } | undefined;
 
   constructor(options: ByzantineMemberOptions) {
     const { createReplica, events, network, rng, self } = options;
     this.#options = options;
-    const stallMs = rng.fork("stall").pick(STALLS_MS);
+    const stall = (this.#stall = new Stall(events, rng.fork("stall").pick(STALLS_MS)));
     const wire: Wire = {
       connect: () => network().connect(self),
       disconnect: (how) => network().disconnect(self, how),
       send: (to, channel, frame) => {
         if (isSupervisorFrame(frame)) {
           const sent = this.#memory.takes(frame) ? undefined : tamperWith(frame, this.#attacker);
-          const isStalled = (frame[0] === PAGE || frame[0] === CHUNKS) && options.coalition.does("delay");
-          if (sent !== undefined) events.after(isStalled ? stallMs : 0, () => network().send(self, to, channel, sent));
+          if (sent === undefined) return;
+          const send = (): void => events.after(0, () => network().send(self, to, channel, sent));
+          if ((frame[0] === PAGE || frame[0] === CHUNKS) && options.coalition.does("delay")) stall.pass(sent, send);
+          else send();
           return;
         }
         for (const sent of this.#adversary!.outgoing(this.#indexOf(to), frame))
@@ -92,7 +96,7 @@ export class ByzantineMember implements Endpoint {
     const { network, self } = this.#options;
     const answer = isSupervisorFrame(frame) ? (this.#memory.answer(from, frame) ?? refusedForward(frame)) : undefined;
     if (answer !== undefined) {
-      network().send(self, from, "bulk", answer);
+      this.#stall.pass(answer, () => network().send(self, from, "bulk", answer));
       return;
     }
     const isOwn = isSupervisorFrame(frame) || this.#indexOf(from) < 0;

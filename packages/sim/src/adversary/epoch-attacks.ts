@@ -24,7 +24,7 @@ import { createMachine, MemoryStore } from "@quorate/machine";
 import type { Replica } from "../world/replica.ts";
 import { CLUSTER } from "../world/toy-crypto.ts";
 import type { Coalition } from "./adversary.ts";
-import { type OfferedState, offeredState, ScriptedSource } from "./scripted-source.ts";
+import { endlessState, type OfferedState, offeredState, ScriptedSource } from "./scripted-source.ts";
 
 export interface Attacker {
   readonly coalition: Coalition;
@@ -56,7 +56,7 @@ export function refusedForward(bytes: Uint8Array): Uint8Array | undefined {
 const OWN_REQUEST = 2 ** 40;
 const REMEMBERED_MAX = 8;
 
-/** Keeps true states of the own replica, and offers them later. It also offers states that it has invented. */
+/** Keeps true states of the own replica, and offers them later. It also offers invented states, and endless ones. */
 export class StateMemory {
   readonly #replica: Replica;
   readonly #attacker: () => Attacker;
@@ -96,6 +96,8 @@ export class StateMemory {
   #choose(indexMin: CommitIndex): OfferedState | undefined {
     const { coalition, epoch } = this.#attacker();
     if (!coalition.does("false-snapshot", 0.7) || indexMin > this.#replica.index + 100) return undefined;
+    const end = this.#replica.disk.ends.at(-1);
+    if (end !== undefined && epoch.start >= indexMin && coalition.rng.chance(0.5)) return endlessState(end);
     const old = this.#remembered.find(({ claim }) => claim.last >= indexMin);
     if (old !== undefined && coalition.rng.chance(0.6)) return old;
     const machine = createMachine({ store: new MemoryStore() });

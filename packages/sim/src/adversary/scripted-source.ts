@@ -3,9 +3,11 @@ import {
   type CommitIndex,
   concatBytes,
   type Digest,
+  decodeEnd,
   decodeUtf8,
   encodeUtf8,
   type MemberNumber,
+  type Millis,
   Writer,
 } from "@quorate/core";
 import type { StateSnapshot } from "@quorate/engine";
@@ -25,6 +27,7 @@ import {
   TARGET_REQUEST,
   targetStatement,
 } from "@quorate/engine/internals";
+import type { Events } from "../world/events.ts";
 import { toyKeys } from "../world/toy-crypto.ts";
 
 export interface OfferedState {
@@ -75,8 +78,30 @@ export class ScriptedSource {
   }
 }
 
-/** A state without an end. */
-export function* endlessEntries(key: Uint8Array): Generator<Uint8Array> {
+/** Sends each page and each answer with chunks so long after the one before. Other frames pass at once. */
+export class Stall {
+  readonly #events: Events;
+  readonly #stallMs: Millis;
+  #lastAt: Millis = 0;
+
+  constructor(events: Events, stallMs: Millis) {
+    this.#events = events;
+    this.#stallMs = stallMs;
+  }
+
+  pass(frame: Uint8Array, send: (frame: Uint8Array) => void): void {
+    if (this.#stallMs === 0 || (frame[0] !== PAGE && frame[0] !== CHUNKS)) send(frame);
+    else this.#events.at((this.#lastAt = Math.max(this.#lastAt, this.#events.now) + this.#stallMs), () => send(frame));
+  }
+}
+
+/** Claims to be the state of this End, and never ends. */
+export function endlessState(end: Uint8Array): OfferedState {
+  const { digest, next } = decodeEnd(end)!;
+  return offeredState({ index: next.start, digest, piecesFrom: endlessEntries, close: () => undefined });
+}
+
+function* endlessEntries(key: Uint8Array): Generator<Uint8Array> {
   for (let nth = Number(decodeUtf8(key)); ; nth++) {
     const writer = new Writer();
     writer.sized(encodeUtf8(String(nth).padStart(12, "0")));

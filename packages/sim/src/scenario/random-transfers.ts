@@ -2,6 +2,7 @@
 // Links have a bandwidth. The load and the attackers continue until that replica has caught up.
 import { type AuthorIndex, decodeEnd, type Millis } from "@quorate/core";
 import type { Behaviour } from "../adversary/adversary.ts";
+import { endlessState } from "../adversary/scripted-source.ts";
 import type { Fault, TimedFault } from "../fault/fault.ts";
 import { createRng, type Rng } from "../rng.ts";
 import type { ScenarioRun } from "../run/scenario-run.ts";
@@ -22,6 +23,8 @@ const WRITER: AuthorIndex = 1;
 const FILLED_MS: Millis = 400;
 /** A replica has caught up if it has the commit that was the newest one so long ago. */
 const LAG_MS: Millis = 1_500;
+/** The receiver of a small state gives its sources up in this time. */
+const LOST_MS: Millis = 1_500;
 const BEHAVIOURS: readonly Behaviour[] = [
   "false-snapshot",
   "false-snapshot",
@@ -103,12 +106,15 @@ function catchingUp(rng: Rng): Partial<Scenario> {
   ];
   const faults = randomFaults({ members: MEMBERS, count: rng.integer(3), withinMs: at + 500, lastsMs: 400 }, rng);
   const load = { keys: rng.pick([5, 50, 100]), valueBytes: rng.pick([10, 500, 3_000]), everyMs: rng.pick([25, 60]) };
+  const rotation: TimedFault = { at: FILLED_MS, fault: { verb: "change", change: "rotate", member: WRITER } };
+  const [hasEnd, losesSources] = [rng.chance(0.4), behaviours.length > 0 && rng.chance(0.4)];
   return {
     fault: isByzantine ? { crash: 0, byzantine: 1 } : { crash: 1, byzantine: 0 },
     adversaries: { members: behaviours.length > 0 ? [FAULTY] : [], behaviours },
     faults: inOrder([
       ...Array.from({ length: rng.integer(3) }, () => aimed(rng)),
       ...faults,
+      ...(hasEnd ? [rotation] : []),
       ...arrival(role, at),
       ...apart,
     ]),
@@ -120,6 +126,12 @@ function catchingUp(rng: Rng): Partial<Scenario> {
         if (!run.mustAnswer) for (const member of others) network.block(first, member, true);
       };
       if (isCutOff) run.after(at, () => when(run, () => replicas[victim]!.isUp, cutOff));
+      const hasManifest = (): boolean => replicas[victim]!.runtime?.transfer?.bytes !== undefined;
+      const loseSources = (): void => {
+        for (const { self } of run.replicas) if (self !== victim) network.block(self, victim, true);
+        run.after(LOST_MS, () => network.heal());
+      };
+      if (losesSources) run.after(at, () => when(run, hasManifest, loseSources));
     },
   };
 }
@@ -158,6 +170,7 @@ function turncoat(rng: Rng): Partial<Scenario> {
     const faults = [{ at: rng.pick([0, 0, 5, 60]), fault: { verb: "reboot", member: 0 } } as const];
     return { at: 2_000, fault: { verb: "aim", mark, times: 1, faults } };
   });
+  const isEndless = rng.chance(0.2);
   const joining: TimedFault = {
     at: 0,
     fault: { verb: "change", change: role === "observer" ? "observe" : "spare", member: 0 },
@@ -170,17 +183,20 @@ function turncoat(rng: Rng): Partial<Scenario> {
       // The operator does not restart an observer that has reported its removal.
       ...(role === "observer" ? [] : reboots),
     ]),
-    chaosMs: [6_000, 6_000],
+    chaosMs: isEndless ? [18_000, 18_000] : [6_000, 6_000],
     script(run) {
       const { network, replicas } = run.world;
       const replica = replicas[victim]!;
       const attack = (): void => {
-        const state = forgeState(run, decodeEnd(replicas[FAULTY]!.disk.ends.at(-1)!)!.next.start + ahead);
+        const end = replicas[FAULTY]!.disk.ends.at(-1)!;
+        const { next } = decodeEnd(end)!;
+        const state = forgeState(run, next.start + ahead);
         if (role === "wiped") replica.disk.replace();
         for (const { self } of replicas) if (self !== FAULTY && self !== victim) network.block(self, victim, true);
-        const stop = supplySnapshots(run, { round: FAR_ROUND, choose: () => state, victim });
+        const choose = () => (isEndless ? { ...endlessState(end), claim: state.claim } : state);
+        const stop = supplySnapshots(run, { round: FAR_ROUND, stallMs: isEndless ? 2_000 : 0, choose, victim });
         const reveal = (): void => {
-          stop();
+          when(run, () => !isEndless || replica.index >= next.start, stop);
           // An observer stops if the false state lacks it.
           replica.start();
           run.after(revealMs, () => network.heal());

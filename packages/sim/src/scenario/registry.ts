@@ -12,6 +12,7 @@ import { fullBlocks, fullBlocksInTurn } from "./named/full-blocks.ts";
 import { hastyChanges } from "./named/hasty-changes.ts";
 import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
+import { LONE_SOURCES } from "./named/lone-sources.ts";
 import { MACHINE } from "./named/machine.ts";
 import { OBSERVERS } from "./named/observers.ts";
 import { OLD_SNAPSHOTS } from "./named/old-snapshots.ts";
@@ -44,6 +45,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...REMOVED_KEYS,
   ...FALSE_STATES,
   ...OLD_SNAPSHOTS,
+  ...LONE_SOURCES,
   hastyChanges,
   ...UPGRADES,
   ...OBSERVERS,

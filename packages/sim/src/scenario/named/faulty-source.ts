@@ -15,7 +15,7 @@ import {
   NO_OFFER,
   WANT,
 } from "@quorate/engine/internals";
-import { type OfferedState, ScriptedSource } from "../../adversary/scripted-source.ts";
+import { type OfferedState, ScriptedSource, Stall } from "../../adversary/scripted-source.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { toyKey } from "../../world/toy-crypto.ts";
 
@@ -28,19 +28,23 @@ interface Supply {
   readonly round: Round;
   /** Default: `VICTIM`. */
   readonly victim?: number;
+  /** The time for each page and each answer with chunks. Default: 0. */
+  readonly stallMs?: Millis;
   choose(): OfferedState | undefined;
   /** Whether the member leaves a request for blocks without an answer. Otherwise it says that they are deleted. */
   stalls?(): boolean;
 }
 
 /** Drops all frames of the faulty member's runtime. Returns a function that makes the member honest again. */
-export function supplySnapshots(run: ScenarioRun, { choose, round, stalls, victim = VICTIM }: Supply): () => void {
-  const { committee, network, replicas } = run.world;
+export function supplySnapshots(run: ScenarioRun, supply: Supply): () => void {
+  const { choose, round, stallMs = 0, stalls, victim = VICTIM } = supply;
+  const { committee, events, network, replicas } = run.world;
   const own = new WeakSet<Uint8Array>();
   let isFaulty = true;
   // In crash mode, the word of the faulty member suffices.
   run.recorder.transfers.checksTargets = committee.fault.byzantine > 0;
   const source = new ScriptedSource(choose);
+  const stall = new Stall(events, stallMs);
   const send = (bytes: Uint8Array): void => {
     own.add(bytes);
     network.send(FAULTY, victim, "blocks", bytes);
@@ -63,7 +67,7 @@ export function supplySnapshots(run: ScenarioRun, { choose, round, stalls, victi
       const request = decodeFrame(bytes);
       if (request?.kind === FOLLOW) send(encodeFrame({ kind: NO_OFFER, id: request.id, isGone: true, ageMs: 0 }));
       const frame = source.answer(victim, request, toyKey(FAULTY, 0), 0);
-      if (frame !== undefined) send(encodeFrame(frame));
+      if (frame !== undefined) stall.pass(encodeFrame(frame), send);
     } else answer(decodeMessage(bytes, committee.members.length));
     return undefined;
   };

@@ -1,5 +1,5 @@
 // A thief has the key of a member that was removed in the last change. The other replicas still accept its links.
-import { decodeEnd, type MemberNumber } from "@quorate/core";
+import type { MemberNumber } from "@quorate/core";
 import {
   decodeFrame,
   END_CERTIFICATE,
@@ -12,7 +12,7 @@ import {
   POSITION,
   TARGET,
 } from "@quorate/engine/internals";
-import { endlessEntries, offeredState, ScriptedSource } from "../../adversary/scripted-source.ts";
+import { endlessState, ScriptedSource } from "../../adversary/scripted-source.ts";
 import type { TimedFault } from "../../fault/fault.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { toyKey } from "../../world/toy-crypto.ts";
@@ -39,7 +39,7 @@ function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Frame) =>
 }
 
 /** The replica reaches only the thief at first, and asks it for the state. */
-function endlessState(name: string, victim: MemberNumber, start: TimedFault["fault"]): Scenario {
+function endlessCopy(name: string, victim: MemberNumber, start: TimedFault["fault"]): Scenario {
   return defineScenario({
     name,
     about: "a removed member sends a state that never ends: its receiver changes to a present member",
@@ -55,10 +55,7 @@ function endlessState(name: string, victim: MemberNumber, start: TimedFault["fau
     calmMs: 500,
     script(run) {
       const { ends } = run.world.replicas[B]!.disk;
-      const source = new ScriptedSource(() => {
-        const { digest, next } = decodeEnd(ends[0]!)!;
-        return offeredState({ index: next.start, digest, piecesFrom: endlessEntries, close: () => undefined });
-      });
+      const source = new ScriptedSource(() => endlessState(ends[0]!));
       const send = steal(run, (from, frame) => {
         const answer = source.answer(from, frame, toyKey(THIEF, 0), 1);
         if (answer !== undefined) run.after(answer.kind === TARGET ? 0 : 100, () => send(from, answer));
@@ -99,7 +96,7 @@ const commitsAfterRemoval = defineScenario({
 });
 
 export const REMOVED_KEYS: readonly Scenario[] = [
-  endlessState("endless-state-for-learner", E, { verb: "change", change: "add", member: 0 }),
-  endlessState("endless-state-for-member", D, { verb: "wipe", member: D, restartMs: 10 }),
+  endlessCopy("endless-state-for-learner", E, { verb: "change", change: "add", member: 0 }),
+  endlessCopy("endless-state-for-member", D, { verb: "wipe", member: D, restartMs: 10 }),
   commitsAfterRemoval,
 ];

@@ -1,0 +1,124 @@
+// A faulty member is the only source of a copy, and answers just before each time-out. The honest members have the state too.
+import type { Millis } from "@quorate/core";
+import { CHUNKS, decodeFrame, encodeFrame, isSupervisorFrame } from "@quorate/engine/internals";
+import { endlessState, ScriptedSource, Stall } from "../../adversary/scripted-source.ts";
+import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { toyKey } from "../../world/toy-crypto.ts";
+import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
+import { expectMarks, expectNote, keepWriting, when } from "./expect.ts";
+import { FAR_ROUND, forgeState } from "./false-states.ts";
+import { FAULTY, supplySnapshots, VICTIM } from "./faulty-source.ts";
+
+const HONEST = [1, 2];
+const STALL_MS: Millis = 4_500;
+const BACK_MS: Millis = 3_000;
+
+/** The victim returns at `BACK_MS`. `attack` is called before. */
+function loneSource(
+  parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>,
+  withinMs: Millis,
+  attack: (run: ScenarioRun) => void,
+): Scenario {
+  return defineScenario({
+    stakes: equalStakes(4),
+    fault: { crash: 0, byzantine: 1 },
+    rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+    tuning: { chunkBytes: 256 },
+    noticeMs: [20, 50],
+    workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+    chaosMs: [BACK_MS + withinMs, BACK_MS + withinMs],
+    ...parts,
+    script(run) {
+      const victim = run.world.replicas[VICTIM]!;
+      victim.crash();
+      for (let key = 0; key < 20; key++) run.submit(HONEST[0]!, ["SET", `key${key}`, "v".repeat(1000)]);
+      run.after(BACK_MS - 500, keepWriting(run, [HONEST[0]!]));
+      run.after(BACK_MS, () => {
+        const [since, { highest }] = [run.now, run.recorder];
+        attack(run);
+        victim.start();
+        when(
+          run,
+          () => victim.index >= highest,
+          () => run.note("caught up after", run.now - since),
+        );
+      });
+    },
+    check: (run) => [
+      ...expectMarks(run, "snapshot-abandoned", 1),
+      ...expectNote(run, "caught up after", { most: withinMs }),
+    ],
+  });
+}
+
+function cutOff(run: ScenarioRun, forMs: Millis): void {
+  const { network } = run.world;
+  for (const member of HONEST) network.block(member, VICTIM, true);
+  run.after(forMs, () => network.heal());
+}
+
+const endStateFirst = loneSource(
+  {
+    name: "end-state-offered-first",
+    about: "a member offers the old state of the last End first, and never ends it: the later offers of others win",
+    faults: [{ at: 100, fault: { verb: "change", change: "rotate", member: 1 } }],
+    spares: 1,
+  },
+  2_000,
+  (run) => {
+    const { events, network, replicas } = run.world;
+    const source = new ScriptedSource(() => endlessState(replicas[FAULTY]!.disk.ends[0]!));
+    const stall = new Stall(events, STALL_MS);
+    network.tamper = (bytes, from, to) => {
+      const request = from === VICTIM && to === FAULTY && isSupervisorFrame(bytes) ? decodeFrame(bytes) : undefined;
+      const answer = source.answer(VICTIM, request, toyKey(FAULTY, 0), 1);
+      if (answer === undefined) return bytes;
+      stall.pass(encodeFrame(answer), (frame) => network.send(FAULTY, VICTIM, "bulk", frame));
+      return undefined;
+    };
+    cutOff(run, 500);
+  },
+);
+
+const copyUnderOldRule = loneSource(
+  {
+    name: "copy-under-old-rule",
+    about: "a member hides the End of crash mode, and supplies a state slowly: the copy does not outlast the End long",
+    fault: { crash: 1, byzantine: 0 },
+    faults: [{ at: 1_000, fault: { verb: "change", change: "model", member: 1 } }],
+  },
+  13_000,
+  (run) => {
+    const { claim } = forgeState(run, 5_000);
+    const { snapshot } = endlessState(run.world.replicas[FAULTY]!.disk.ends[0]!);
+    const stop = supplySnapshots(run, { round: FAR_ROUND, stallMs: STALL_MS, choose: () => ({ claim, snapshot }) });
+    cutOff(run, 1_000);
+    when(run, () => run.recorder.restores > 0 || run.mustAnswer, stop);
+  },
+);
+
+const lastSourceStalls = loneSource(
+  {
+    name: "last-source-stalls",
+    about: "the honest sources are lost after the manifest, and the last one stalls: the receiver chooses a new target",
+  },
+  13_000,
+  (run) => {
+    const { events, network, replicas } = run.world;
+    const victim = replicas[VICTIM]!;
+    const stall = new Stall(events, STALL_MS);
+    network.tamper = (bytes, from, to) => {
+      if (from !== FAULTY || to !== VICTIM || bytes[0] !== CHUNKS) return bytes;
+      stall.pass(bytes, (frame) => victim.receive(FAULTY, frame));
+      return undefined;
+    };
+    when(
+      run,
+      () => victim.runtime?.transfer?.bytes !== undefined,
+      () => cutOff(run, 1_000),
+    );
+  },
+);
+
+export const LONE_SOURCES: readonly Scenario[] = [endStateFirst, copyUnderOldRule, lastSourceStalls];
