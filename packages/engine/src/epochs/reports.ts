@@ -1,6 +1,7 @@
 // The commands that replicas write by themselves: a learner has caught up, a member is dead, a member has a new block log, and a
 // member or an observer runs a build with another feature level.
 import {
+  type CommitIndex,
   type EpochMember,
   encodeCommand,
   encodeUtf8,
@@ -23,6 +24,8 @@ const POLL_MS = 20;
 const SPARE_REPEAT_MS = 1000;
 /** A report that a partition has held back must not count when the member is alive again. */
 const DEATH_REPORT_MS = 2000;
+/** The machine would refuse a commit that has needed longer to become durable. */
+const FLUSH_MS_MAX = 2000;
 
 export interface ReportTicket {
   reply(): void;
@@ -32,6 +35,8 @@ export interface ReportTicket {
 interface ReportsPorts {
   readonly keys: Keys;
   readonly history: LastCommit;
+  /** Whether the state is durable up to this commit. If it is not, it soon will be. */
+  isDurable(index: CommitIndex): boolean;
   submit(command: Uint8Array, ticket: ReportTicket): void;
   send(to: MemberNumber, frame: Frame): void;
 }
@@ -40,6 +45,8 @@ export class Reports {
   readonly #options: SupervisorOptions;
   readonly #ports: ReportsPorts;
   #attempts = 0;
+  /** The commit that the next request for promotion names, when it is durable. */
+  #reached: (LastCommit & { readonly until: Millis }) | undefined;
   #repeatAt: Millis = Number.NEGATIVE_INFINITY;
   /** By the number of the replica that the command is about: until when no further command is written. */
   readonly #heldUntil = new Map<MemberNumber, Millis>();
@@ -54,7 +61,12 @@ export class Reports {
   askForPromotion(self: EpochMember, members: readonly MemberNumber[], now: Millis): void {
     if (members.length === 0) return;
     if (now >= this.#repeatAt) {
-      this.#sendReady(self, [members[this.#attempts % members.length]!]);
+      const { index, time } = this.#ports.history;
+      if (this.#reached === undefined || now >= this.#reached.until)
+        this.#reached = { index, time, until: now + FLUSH_MS_MAX };
+      if (!this.#ports.isDurable(this.#reached.index)) return;
+      this.#sendReady(self, [members[this.#attempts % members.length]!], this.#reached);
+      this.#reached = undefined;
       const laps = Math.floor(this.#attempts++ / (4 * members.length));
       this.#repeatAt = now + Math.min(REPEAT_MS_MAX, REPEAT_MS_MIN * 2 ** laps);
     }
@@ -64,15 +76,14 @@ export class Reports {
   /** A spare that has caught up, and misses a member, tells all other members. */
   offerSpare(self: LearnerMember, members: readonly MemberNumber[], now: Millis): void {
     if (now >= this.#repeatAt) {
-      this.#sendReady(self, members);
+      this.#sendReady(self, members, this.#ports.history);
       this.#repeatAt = now + Math.min(SPARE_REPEAT_MS, Math.max(REPEAT_MS_MIN, self.spareAfterMs));
     }
     this.wakeAt = this.#repeatAt;
   }
 
-  #sendReady({ name, publicKey }: EpochMember, members: readonly MemberNumber[]): void {
+  #sendReady({ name, publicKey }: EpochMember, members: readonly MemberNumber[], { index, time }: LastCommit): void {
     const { cluster, directory } = this.#options;
-    const { index, time } = this.#ports.history;
     const statement = memberStatement(cluster, ["ready", name, directory, `${index}`, `${time}`]);
     const signature = this.#ports.keys.sign(publicKey, statement);
     for (const member of members) this.#ports.send(member, { kind: READY, directory, index, time, signature });

@@ -8,6 +8,7 @@ import { machineWorkload } from "../../machine/machine-workload.ts";
 import { replyValue, wordsOf } from "../../machine/words.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { FAST_DISK } from "../../world/disk.ts";
 import { toyKey } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario, type Violation } from "../scenario.ts";
 import { expectMarks, expectNote, expectThat, noteWrite, when } from "./expect.ts";
@@ -112,6 +113,28 @@ const staleLearner = defineScenario({
     ...expectNote(run, "commits that the new member lacks", { most: 5 }),
     ...expectThat(!run.notes.has("early request"), "no-progress", "the learner trusts a source without a quorum"),
   ],
+});
+
+const learnerWithoutFlush = defineScenario({
+  name: "learner-without-flush",
+  about: "a learner has followed for long without a flush: its disk has a recent state when it gets its seat",
+  spares: 1,
+  disk: { ...FAST_DISK, flushEveryMs: 10_000 },
+  workload: NO_CLIENTS,
+  faults: [change(0, "add")],
+  chaosMs: [5_000, 5_000],
+  script(run) {
+    const { network, replicas } = run.world;
+    const [member, learner] = [replicas[B]!, replicas[D]!];
+    for (let nth = 0; nth < 150; nth++) run.after(30 * nth, () => run.submit(B, ["SET", "load", nth]));
+    network.tamper = (frame) => (frame[0] === READY && run.now < 3_500 ? undefined : frame);
+    when(
+      run,
+      () => member.machine.membership.epoch > 0,
+      () => run.note("commits that the disk lacks", member.index - learner.disk.state!.index),
+    );
+  },
+  check: (run) => expectNote(run, "commits that the disk lacks", { most: 16 }),
 });
 
 const onlyMemberReplaced = defineScenario({
@@ -451,6 +474,7 @@ export const EPOCHS: readonly Scenario[] = [
   growAndShrink,
   allReplaced,
   staleLearner,
+  learnerWithoutFlush,
   onlyMemberReplaced,
   deadMemberReplaced,
   missedEpochs,
