@@ -148,8 +148,8 @@ export interface Supervisor<T extends Ticket = Ticket>
   readonly peers: readonly Peer[];
   /** On an observer: the time since its state was last known to be up to date. */
   readonly ageMs: Millis | undefined;
-  /** The state may be false, and a snapshot will replace it. Do not read it. */
-  readonly isStateDiscarded: boolean;
+  /** The state is discarded, or proven only under a fault model that is too weak. Do not read it. */
+  readonly isStateSuspect: boolean;
   /** Defined while this replica copies a state. */
   readonly transfer: TransferStatus | undefined;
 

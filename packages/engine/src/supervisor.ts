@@ -564,6 +564,17 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return this.#follower.isDiscarded;
   }
 
+  /**
+   * A state without its proof stays readable from one Byzantine epoch to the next. Otherwise each change of the members would
+   * refuse some stale reads.
+   */
+  get isStateSuspect(): boolean {
+    if (this.isStateDiscarded || this.isTooWeak) return true;
+    if (this.isStateProven) return false;
+    const least = Math.max(1, this.#options.tuning.byzantineMin);
+    return this.#ends.bounds.findLast((_, epoch) => firstRoundOf({ epoch }) <= this.#provenRound)! < least;
+  }
+
   /** Keeps a state that has reached the last End only if that End or the newest committee proves it. */
   #proveState(): void {
     const [follower, history, { epoch, start }] = [this.#follower, this.#history, this.epoch];

@@ -50,6 +50,8 @@ export class Ends {
   readonly numbers: Set<MemberNumber> = new Set();
   /** The newest epoch with a Byzantine bound; the first epoch if there is none. */
   lastByzantine: Epoch;
+  /** By epoch: its Byzantine bound. */
+  readonly bounds: number[] = [];
   /** By epoch: the last commit of the epoch before. */
   readonly #starts: CommitIndex[] = [];
   #signing: Signing | undefined;
@@ -136,6 +138,7 @@ export class Ends {
   #enter(epoch: Epoch): void {
     this.epoch = epoch;
     this.#starts.push(epoch.start);
+    this.bounds.push(epoch.fault.byzantine);
     if (epoch.fault.byzantine > 0) this.lastByzantine = epoch;
     for (const { number } of epoch.members) this.numbers.add(number);
     this.self = epoch.members.find(({ publicKey }) => this.#keys.owns(publicKey));

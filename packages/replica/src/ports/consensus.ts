@@ -352,8 +352,8 @@ export class Consensus {
   readStale(words: Words, user: string): Outcome {
     // The state is closed by then, but servers that are closing still read.
     if (this.#isStopped) return { kind: "refused", reason: "stopping" };
-    const { availability, isStateDiscarded } = this.#supervisor;
-    if (availability === "diverged" || availability === "removed" || isStateDiscarded) {
+    const { availability, isStateSuspect } = this.#supervisor;
+    if (availability === "diverged" || availability === "removed" || isStateSuspect) {
       const command = this.#options.machine.commands.get(byteString(words[0]!).toLowerCase());
       if (command?.flags.includes("when-diverged") !== true) return this.#refusal();
     }

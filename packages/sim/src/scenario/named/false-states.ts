@@ -85,6 +85,16 @@ function forgeCommits(run: ScenarioRun, victim: number): void {
   };
 }
 
+/** The victim must refuse stale reads now. */
+function noteReadable(run: ScenarioRun): void {
+  if (!run.world.replicas[VICTIM]!.runtime!.isStateSuspect) run.note("readable", 1);
+}
+
+const expectStaleReads = ({ notes, world }: ScenarioRun) => [
+  ...expectThat(!notes.has("readable"), "safety", "a state without a proof was open for stale reads"),
+  ...expectThat(!world.replicas[VICTIM]!.runtime!.isStateSuspect, "no-progress", "the true state is not readable"),
+];
+
 /** The faulty member withholds the last commit of the epoch, and asks the victim to attest its state after it has the End. */
 function askForAttestation(run: ScenarioRun): void {
   const { network, replicas } = run.world;
@@ -95,6 +105,7 @@ function askForAttestation(run: ScenarioRun): void {
   };
   run.after(700, () => {
     run.note("epoch at the request", victim.runtime!.epoch.epoch);
+    noteReadable(run);
     victim.receive(FAULTY, encodeFrame({ kind: ATTEST, topic: "chain", first: 0, last: 0 }));
     victim.receive(FAULTY, encodeFrame({ kind: TARGET_REQUEST, id: 1, indexMin: 0, step: 128, resumes: false }));
   });
@@ -164,6 +175,7 @@ function falseState({ ahead, asks = false, faults = [], reflects = false, ...par
       ...expectNote(run, "true reads", { least: 10 }),
       ...expectMarks(run, "follower-state-discarded", 1),
       ...expectThat(!run.notes.has("unproven attestations"), "safety", "a member has attested an unproven state"),
+      ...expectStaleReads(run),
       ...(asks ? expectNote(run, "epoch at the request", { least: 1 }) : []),
       ...(reflects ? expectNote(run, "repeated offers", { least: 1 }) : []),
     ],
@@ -280,6 +292,7 @@ const minimumFaultModel = defineScenario({
       keepReading(run);
       run.after(2_000, () => {
         run.note("false states", run.recorder.restores);
+        noteReadable(run);
         stop();
         network.heal();
       });
@@ -289,6 +302,7 @@ const minimumFaultModel = defineScenario({
     ...expectThat(run.notes.get("false states") === 0, "safety", "the member has taken a false state"),
     ...expectNote(run, "true reads", { least: 10 }),
     ...expectMarks(run, "epoch-too-weak", 1, 1),
+    ...expectStaleReads(run),
   ],
 });
 
@@ -338,7 +352,7 @@ export const FALSE_STATES: readonly Scenario[] = [
   }),
   falseState({
     name: "false-state-not-attested",
-    about: "a member has the End, and a state without a proof: it attests nothing",
+    about: "a member has the End, and a state without a proof: it attests nothing, and refuses stale reads",
     ahead: -1,
     asks: true,
   }),
