@@ -72,6 +72,8 @@ export interface MachineHooks<Reply> {
 
   /** See `SupervisedMachine.leftover`. */
   leftover?(): StateSnapshot | undefined;
+  /** See `SupervisedMachine.outgrowsDisk`. */
+  outgrowsDisk?(): boolean;
   /** Throws if there is no room for a received piece. The restore then fails. */
   checkRoom?(bytes: number): void;
   /** The received state has replaced the state. The hook must make it durable. */
@@ -187,6 +189,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   leftover(): StateSnapshot | undefined {
     return this.#hooks.leftover?.();
+  }
+
+  outgrowsDisk(): boolean {
+    return this.#hooks.outgrowsDisk?.() ?? false;
   }
 
   /** Completes a partly applied commit first. */

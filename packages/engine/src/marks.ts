@@ -67,7 +67,7 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "snapshot-restored": info("the snapshot has replaced the state: fetching the blocks since the snapshot"),
   "snapshot-resumed": info("the last start ended directly after a snapshot: fetching the blocks since the snapshot"),
   "snapshot-served": info("offering a snapshot to another replica"),
-  "snapshot-expired": warn("the transfer of a snapshot retains too much of the block log: ending the transfer"),
+  "snapshot-expired": warn("the transfer of a snapshot retains too much of the disk: ending the transfer"),
   "own-blocks-kept": debug("own blocks are newer than the horizon of the snapshot: keeping the blocks"),
   "proposal-resumed": debug("the block log ends with a proposal that has no certificate: proposing it again"),
   "proposal-refused": info("a member cannot sign the own proposal"),

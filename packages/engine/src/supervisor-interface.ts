@@ -63,6 +63,8 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   /** Begins to make the state durable now. The owner calls `stateDurable` afterwards. */
   flush(): void;
   snapshot(): StateSnapshot;
+  /** Whether the file of the state has grown since the last call, and has more unused space than the disk has left. */
+  outgrowsDisk(): boolean;
   restore(): StateRestore;
   /** The entries that a restore had written when the last process ended. To close them deletes them. Called once. */
   leftover(): StateSnapshot | undefined;

@@ -399,6 +399,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   stateDurable(index: CommitIndex): void {
     this.#durableIndex = Math.max(this.#durableIndex, index);
+    this.#stateSource.flushed();
     this.#running?.runtime.stateDurable(Math.min(index, this.#stateSource.pinnedIndex(this.#ports.loop.now())));
     if (this.#running === undefined || this.#isSealed) this.#plan();
   }

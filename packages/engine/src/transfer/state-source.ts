@@ -149,6 +149,19 @@ export class StateSource<T extends Ticket> {
     if (opened !== undefined) forgetRequests(opened);
   }
 
+  /** Call it after each flush. The store cannot use the space of replaced entries again while a snapshot is open. */
+  flushed(): void {
+    const { machine, mark, send } = this.#ports;
+    if (!machine.outgrowsDisk()) return;
+    const open = [...this.#leases].filter(([, { opened }]) => opened !== undefined);
+    const [oldest] = open.sort(([, left], [, right]) => left.openedAt - right.openedAt);
+    if (oldest === undefined) return;
+    const [peer, { claim, id }] = oldest;
+    mark("snapshot-expired", { member: peer, commit: claim.last });
+    send(peer, { kind: NO_TARGET, id });
+    this.#end(peer);
+  }
+
   close(): void {
     for (const peer of this.#leases.keys()) this.#end(peer);
   }

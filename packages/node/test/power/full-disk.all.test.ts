@@ -2,12 +2,14 @@
 // is left, it stops, and starts again once there is space.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { CHUNK_REQUEST } from "@quorate/engine/internals";
 import { nodeFiles } from "@quorate/replica";
 import type { Files } from "@quorate/replica/internals";
 import { SILENT } from "@quorate/server";
 import { createRng } from "@quorate/sim";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
+import { overridden } from "../../../replica/test/transport/overridden.ts";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/run/local-cluster.ts";
 import { Load } from "./load.ts";
 import { replyValue, write } from "./requests.ts";
@@ -97,24 +99,54 @@ it("a member stops when its reserved space is used up, loses no write, and start
   expect(load.checkHistory()).toEqual([]);
 });
 
-it("a member without space for a snapshot keeps running, and fetches the snapshot once there is space", async () => {
-  let refused = 0;
-  const { cluster, room } = await open({
-    limits: { gcDepth: 24, weakDepth: 12, checkpointCommits: 32 },
-    log: { ...SILENT, warn: (_, text) => (text === "cannot restore the state of another member" ? refused++ : 0) },
-  });
+const BULK = "b".repeat(100_000);
+const SHORT_LOG = { gcDepth: 24, weakDepth: 12, checkpointCommits: 32 };
+
+/** Afterwards, the second member needs a snapshot. */
+async function leaveBehind(cluster: LocalCluster): Promise<void> {
   await cluster.stop(1);
   const hasForgotten = (index: number): boolean =>
     !readdirSync(join(cluster.directoryOf(index), "log-1")).includes("0000000001.log");
-  const bulk = "b".repeat(100_000);
   while (!hasForgotten(0) || !hasForgotten(2)) {
-    await Promise.all([0, 2].map((index) => write(cluster.replica(index), `SET bulk:${index} ${bulk}`)));
+    await Promise.all([0, 2].map((index) => write(cluster.replica(index), `SET bulk:${index} ${BULK}`)));
   }
+}
+
+it("a member without space for a snapshot keeps running, and fetches the snapshot once there is space", async () => {
+  let refused = 0;
+  const { cluster, room } = await open({
+    limits: SHORT_LOG,
+    log: { ...SILENT, warn: (_, text) => (text === "cannot restore the state of another member" ? refused++ : 0) },
+  });
+  await leaveBehind(cluster);
   room.bytes = 100 * 1024 * 1024;
   const back = await cluster.start(1);
   await waitUntil(() => refused > 1);
   expect(await back.alive()).toBe(true);
   expect(back.ready().ready).toBe(false);
   room.bytes = PLENTY;
+  await waitUntil(() => back.ready().ready);
+});
+
+it("a source closes its snapshot before the replaced entries fill its disk", async () => {
+  let [isStalled, expired] = [true, 0];
+  const { cluster, room } = await open({
+    limits: SHORT_LOG,
+    log: { ...SILENT, warn: (_, text) => (text?.includes("retains too much of the disk") ? expired++ : 0) },
+    wrapTransport: (transport) =>
+      overridden(transport, {
+        send: (to, channel, frame) => {
+          if (!isStalled || frame[0] !== CHUNK_REQUEST) transport.send(to, channel, frame);
+        },
+      }),
+  });
+  await leaveBehind(cluster);
+  const back = await cluster.start(1);
+  await waitUntil(() => back.status().transfer !== undefined);
+  Object.assign(room, { directory: cluster.directoryOf(0), bytes: 100 * 1024 * 1024 });
+  // These writes are a tenth of what a source keeps of its log.
+  for (let nth = 0; nth < 1000 && expired === 0; nth++) await write(cluster.replica(2), `SET key:${nth % 200} ${BULK}`);
+  expect(expired).toBeGreaterThan(0);
+  isStalled = false;
   await waitUntil(() => back.ready().ready);
 });

@@ -46,6 +46,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
   machine.observer.defect = (work, kind, cause) =>
     log.error({ work, kind, cause }, "a unit of work threw an exception, and was undone");
   let isStarting = true;
+  let fileBytes = Number.POSITIVE_INFINITY;
   let level = machine.level;
   const noteLevel = (): void => {
     if (machine.level > level) keepLevel((level = machine.level));
@@ -99,6 +100,11 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
         },
         close: entries.close,
       };
+    },
+    outgrowsDisk() {
+      const before = fileBytes;
+      fileBytes = store.fileBytes;
+      return fileBytes > before && store.reusableBytes > room();
     },
     checkRoom(bytes) {
       if (room() < bytes) throw new StorageError("disk-full", "no room for the state of another member");

@@ -258,9 +258,12 @@ export class LmdbStore implements Store {
 
   /** Free pages inside the file, which are used before the file grows. */
   get reusableBytes(): number {
-    if (this.#closing !== undefined) return 0;
-    const size = statSync(join(this.#options.path, "data.mdb")).size;
-    return Math.max(0, size - this.usedBytes);
+    return this.#closing === undefined ? Math.max(0, this.fileBytes - this.usedBytes) : 0;
+  }
+
+  /** Size of the file; 0 after the store is closed. */
+  get fileBytes(): number {
+    return this.#closing === undefined ? statSync(join(this.#options.path, "data.mdb")).size : 0;
   }
 
   /** Whether the store has no record. */
