@@ -9,10 +9,17 @@ it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("a replica catches up 
   expect(runScenario(randomTransferScenario(seed), { seed })).toMatchObject(HELD);
 });
 
-it("a distant learner and a distant member copy the state while the others write", () => {
-  const load = { stateMb: 4, writtenMbPerSecond: 0.5, withinMs: 8_000 };
-  const member = distantMember(load, 5_000, 1);
-  const rules = { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 };
-  for (const scenario of [distantLearner(load), { ...member, rules }])
+const SHORT = {
+  load: { stateMb: 4, writtenMbPerSecond: 0.5, withinMs: 8_000 },
+  awayMs: 5_000,
+  rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+};
+const FULL = { load: { stateMb: 200, writtenMbPerSecond: 3, withinMs: 60_000 }, awayMs: 60_000, rules: {} };
+const { awayMs, load, rules } = scaled<typeof FULL>({ small: SHORT, all: SHORT, long: FULL });
+
+it.each([distantLearner(load), { ...distantMember(load, awayMs, 1), rules }])(
+  "$name copies the state while the others write",
+  (scenario) => {
     expect(runScenario(scenario, { seed: 1 })).toMatchObject(HELD);
-});
+  },
+);
