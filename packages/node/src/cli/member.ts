@@ -1,4 +1,5 @@
 // `quorate member`: lists and changes the members through the HTTP API of a replica.
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "@commander-js/extra-typings";
 import type { MemberChange, MemberChanged, MemberChangeRequest, MemberPlan, MembersReport } from "@quorate/client/api";
 import { operatorsVote, STAKE_TOTAL_MAX } from "@quorate/core";
@@ -7,10 +8,11 @@ import { EXIT, UsageError } from "./base/exit-code.ts";
 import { type Context, commandName } from "./base/io.ts";
 import { hostAndPort, JSON_HELP, text, wholeNumber } from "./base/options.ts";
 import { bodyOf, Remote, RemoteError, type RemoteOptions } from "./base/remote.ts";
-import { printChanged, printMembers, printPlan, printVote } from "./member/print.ts";
+import { joiningText, printChanged, printMembers, printPlan, printVote } from "./member/print.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
 
 const MINUTES_MAX = 30 * 24 * 60;
+const PROGRESS_MS = 1000;
 const FORCE_HELP = "also if the cluster tolerates fewer failures afterwards, or has no quorum";
 const KINDS: readonly MemberChange["kind"][] = ["add", "replace", "remove", "set"];
 
@@ -24,6 +26,7 @@ interface Options extends RemoteOptions {
   readonly spare?: number;
   readonly observer?: true;
   readonly from?: string;
+  readonly wait?: true;
 }
 
 const stake = () => new Option("--stake <stake>", "weight of its votes").argParser(wholeNumber(1, STAKE_TOTAL_MAX));
@@ -39,6 +42,11 @@ const feeders = () =>
   new Option("--from <names>", "for an observer: the observers that feed it, with commas").argParser(text);
 const minutes = () =>
   new Option("--minutes <n>", "how long the token is valid (default: 60)").argParser(wholeNumber(1, MINUTES_MAX));
+const wait = () =>
+  new Option("--wait", "then show its progress on standard error, until it is a member").conflicts([
+    "observer",
+    "spare",
+  ]);
 
 export function addMember(program: Command, context: Context): void {
   const member = program
@@ -83,7 +91,16 @@ Examples:
     .action((kind, name, options) =>
       kind === undefined ? list(options, context) : plan(kind, name, options, context),
     );
-  changing("add", "invite a new member, and print its token", stake(), spare(), observer(), feeders(), minutes());
+  changing(
+    "add",
+    "invite a new member, and print its token",
+    stake(),
+    spare(),
+    observer(),
+    feeders(),
+    minutes(),
+    wait(),
+  );
   changing("replace", "invite a new member that takes the place of this one", successor(), stake(), minutes());
   changing("remove", "remove a member or an observer; its replica stops");
   changing("set", "change the address or the stake of a member", address(), stake());
@@ -160,6 +177,25 @@ async function change(wanted: MemberChange, options: Options, context: Context):
   context.stdout(
     options.json ? `${JSON.stringify(changed)}\n` : printChanged(request, changed, commandName(context.env)),
   );
+  if (options.wait === true) await showProgress(remote, changed, context);
+}
+
+/** The invitation is not listed before its vote has passed, or just after a change of the members. */
+async function showProgress(remote: Remote, { epoch, invitation }: MemberChanged, context: Context): Promise<void> {
+  const { expiresAt, name } = invitation!;
+  for (let [shown, before] = ["", epoch]; ; await sleep(PROGRESS_MS)) {
+    const report = bodyOf<MembersReport>(await remote.get("/v1/members"));
+    const joining = report.joining.find((replica) => replica.name === name);
+    if (joining !== undefined) {
+      const line = `${name}: ${joiningText(joining)}\n`;
+      if (line !== shown) context.stderr((shown = line));
+    } else if (report.members.some((member) => member.name === name)) {
+      context.stderr(`${name} is a member in epoch ${report.epoch}.\n`);
+      return;
+    } else if (report.epoch === before && (shown !== "" || Date.now() > expiresAt))
+      throw new RemoteError("failed", `${name} was cancelled, or its token has expired; invite it again`);
+    before = report.epoch;
+  }
 }
 
 function withSeed(invitation: NonNullable<MemberChanged["invitation"]>, seed: Uint8Array): MemberChanged["invitation"] {

@@ -2,9 +2,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { MembersReport, StatusReport } from "@quorate/client/api";
-import { encode, RespClient, waitUntil } from "@quorate/test-kit";
-import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { atEnd, encode, endProcess, RespClient, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
+import { type Run, run, start } from "../cli/run.ts";
 
 const MIB = 2 ** 20;
 const VALUES = 300;
@@ -15,7 +16,7 @@ async function get<Report>(url: string): Promise<Report | undefined> {
   return (await response?.json()) as Report | undefined;
 }
 
-it("a learner shows its progress, and keeps the chunks that it had written when it is killed", async () => {
+async function startSlowSource(): Promise<ProcessCluster> {
   const cluster = await startProcessCluster({ replicas: 1, flags: ["--snapshot-rate", "6"] });
   const client = await RespClient.connect(cluster.redisPort(0));
   for (let key = 0; key < VALUES; key++) {
@@ -23,6 +24,31 @@ it("a learner shows its progress, and keeps the chunks that it had written when 
     await client.reply();
   }
   client.socket.destroy();
+  return cluster;
+}
+
+it("member add --wait shows the progress until the learner is a member, and fails if it is cancelled", async () => {
+  const url = ["--url", (await startSlowSource()).httpUrl(0)];
+  const invite = async (): Promise<Run> => {
+    const adding = start(["member", "add", "r2", "--wait", "--force", ...url]);
+    await waitUntil(() => adding.output.stderr.includes("r2: invited"), "the invitation");
+    return adding;
+  };
+  const cancelled = await invite();
+  await run("member", "cancel", "r2", ...url);
+  expect(await cancelled.code).toBe(1);
+
+  const { code, output } = await invite();
+  const token = output.stdout.trimEnd().split("\n").at(-1)!;
+  const folder = temporaryDirectory("join");
+  const joiner = startProcess([...(await quorateCommand()), "join", token, "--dir", folder], { stdio: "ignore" });
+  atEnd(() => endProcess(joiner));
+  expect(await code).toBe(0);
+  expect(output.stderr).toMatch(/copies the state: .* MiB\/s from r1.*r2 is a member in epoch 1/s);
+});
+
+it("a learner shows its progress, and keeps the chunks that it had written when it is killed", async () => {
+  const cluster = await startSlowSource();
   const learner = await cluster.invite("FORCE");
   const started = cluster.start(learner).catch(() => undefined);
   const listed = async () => (await get<MembersReport>(`${cluster.httpUrl(0)}/v1/members`))?.joining[0]?.transfer;

@@ -34,7 +34,7 @@ function observerText({ feeders, up }: ObserverReport): string {
   return `observer, ${feeders.length > 0 ? `fed by ${feeders.join(", ")}` : up ? "up" : "down"}`;
 }
 
-function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, transfer, up }: JoiningReport): string {
+export function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, transfer, up }: JoiningReport): string {
   if (transfer !== undefined) return `learner, copies the state: ${printTransfer(transfer)}`;
   if (isObserver) return `observer, invited until ${printTime(expiresAt!)}`;
   if (spareAfterMs !== null && expiresAt === null) return `spare after ${spareAfterMs / 1000} s, ${up ? "up" : "down"}`;
