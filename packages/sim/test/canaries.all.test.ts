@@ -9,12 +9,13 @@ const EARLIER_SEEDS = scaled({ small: 0, all: 0, long: SEEDS_MAX });
 /** Where the search for a seed begins, if the earlier seeds take long and detect nothing. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "chunk-not-checked": 58,
+  "copy-without-limit": 52,
   "false-previous-digest": 34,
   "link-threshold": 21,
   "no-window": 80,
   "not-woken": 20,
   "old-state-taken": 17,
-  "promotion-without-check": 82,
+  "promotion-without-check": 15,
 };
 
 /** Canaries that share a scenario need each intact run only once. */
