@@ -4,6 +4,7 @@
 import type { CommitIndex, Digest, Level, MachineSnapshot } from "@quorate/core";
 import { packMeta, unpackMeta } from "./accounts/meta.ts";
 import { type ByteString, byteString, bytesOf } from "./base/byte-string.ts";
+import { DEFAULT_CONFIG } from "./base/config.ts";
 import { ALLOWANCES_KEY, BYTE_ALLOWANCES_KEY, META_KEY } from "./base/layout.ts";
 import { sized, Unpacker } from "./base/packing.ts";
 import { LEVELS_KEY, levelIn } from "./cluster/levels.ts";
@@ -181,6 +182,9 @@ class EntryReader {
     const { entries, end, nextEnd } = completeEntries(this.#rest);
     this.#rest = this.#rest.slice(end);
     this.#neededBytes = nextEnd - end;
+    // No command writes such a record, and its pieces would fill the heap.
+    if (this.#neededBytes > DEFAULT_CONFIG.recordBytesPerCommand)
+      throw new SnapshotError("snapshot-malformed", `an entry of the snapshot has ${this.#neededBytes} bytes`);
     for (const [key] of entries) {
       // An entry that is added 2^n times would not change the sum of the content hash, so duplicate keys are rejected.
       if (key <= this.#last) throw new SnapshotError("snapshot-malformed", "the keys of the snapshot are not in order");

@@ -616,6 +616,11 @@ describe("a snapshot", () => {
     );
   });
 
+  it("is rejected at once if an entry claims a size of 4 GiB", () => {
+    const restoration = createMachine({ store: new MemoryStore() }).beginRestore();
+    expect(() => restoration.write(Uint8Array.of(1, 200, 0x80, 0x80, 0x80, 0x80, 0x10))).toThrow(SnapshotError);
+  });
+
   it("is rejected if a piece is missing, repeated, or from another commit", () => {
     const source = filled();
     const { pieces, ...head } = source.snapshot();
