@@ -233,7 +233,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#running === undefined
         ? this.forward(command, ({ kind }) => (kind === "done" ? ticket.reply() : ticket.fail()))
         : this.#running.runtime.submit(command, ticket);
-    this.#reports = new Reports(options, { history, keys, send, submit, isDurable: (index) => this.#isDurable(index) });
+    this.#reports = new Reports(options, { ...common, submit, isDurable: (index) => this.#isDurable(index) });
     this.#findPlace();
   }
 

@@ -26,8 +26,9 @@ function ignoreLag(): void {
     let frame = isSupervisorFrame(bytes) ? decodeFrame(bytes) : undefined;
     if (frame?.kind === NO_OFFER) frame = { ...frame, ageMs: 0 };
     else if (frame?.kind === READY) {
-      const [key, { index, time }] = [toyKey(from, 0), this.machine];
-      const statement = memberStatement(CLUSTER, ["ready", `m${from}`, frame.directory, `${index}`, `${time}`]);
+      const [key, { index, membership, time }] = [toyKey(from, 0), this.machine];
+      const numbers = [membership.epoch, index, time].map(String);
+      const statement = memberStatement(CLUSTER, ["ready", `m${from}`, frame.directory, ...numbers]);
       frame = { ...frame, index, time, signature: toyKeys([key]).sign(key, statement) };
     }
     receive.call(this, from, frame === undefined ? bytes : encodeFrame(frame), channel);

@@ -14,6 +14,7 @@ import {
   toHex,
 } from "@quorate/core";
 import type { Keys, SupervisorOptions } from "../supervisor-interface.ts";
+import type { Ends } from "./ends.ts";
 import { type Frame, type FrameOf, type LastCommit, READY } from "./frames.ts";
 
 /** A report is repeated after this time. The time doubles for a learner, because the machine may refuse it for good. */
@@ -33,6 +34,7 @@ export interface ReportTicket {
 }
 
 interface ReportsPorts {
+  readonly ends: Pick<Ends, "epoch">;
   readonly keys: Keys;
   readonly history: LastCommit;
   /** Whether the state is durable up to this commit. If it is not, it soon will be. */
@@ -84,7 +86,8 @@ export class Reports {
 
   #sendReady({ name, publicKey }: EpochMember, members: readonly MemberNumber[], { index, time }: LastCommit): void {
     const { cluster, directory } = this.#options;
-    const statement = memberStatement(cluster, ["ready", name, directory, `${index}`, `${time}`]);
+    const { epoch } = this.#ports.ends.epoch;
+    const statement = memberStatement(cluster, ["ready", name, directory, `${epoch}`, `${index}`, `${time}`]);
     const signature = this.#ports.keys.sign(publicKey, statement);
     for (const member of members) this.#ports.send(member, { kind: READY, directory, index, time, signature });
   }

@@ -267,13 +267,9 @@ function promote(context: CommandContext, [name, directory, index, time, signatu
   const learner = learners.find((other) => other.name === name && other.spareAfterMs === 0);
   if (learner === undefined) throw errors.memberNoLearner(shown(name!));
   hexBytes(directory!, "directory", DIRECTORY_BYTES);
-  checkSignature(
-    members.cluster,
-    "learner",
-    learner.publicKey,
-    ["ready", name!, directory!, index!, time!],
-    signature!,
-  );
+  // A learner that has missed an End may have a false state.
+  const statement = ["ready", name!, directory!, String(members.roster.epoch), index!, time!];
+  checkSignature(members.cluster, "learner", learner.publicKey, statement, signature!);
   const lagCommits = context.index - rangedInteger(index!, 0, Number.MAX_SAFE_INTEGER);
   const lagMs = context.time - rangedInteger(time!, 0, Number.MAX_SAFE_INTEGER);
   if (lagCommits > LAG_COMMITS_MAX && lagMs > LAG_MS_MAX) throw errors.memberBehind(name!, lagCommits);

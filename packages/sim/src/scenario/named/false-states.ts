@@ -11,6 +11,7 @@ import {
   isSupervisorFrame,
   OFFER,
   PIECE,
+  READY,
   statementOf,
   TARGET,
   TARGET_REQUEST,
@@ -306,7 +307,35 @@ const minimumFaultModel = defineScenario({
   ],
 });
 
+const learnerBehindEnd = defineScenario({
+  name: "learner-behind-end",
+  about: "a faulty member hides an End from a learner, and passes on its earlier request: the learner gets no seat",
+  stakes: equalStakes(4),
+  spares: 1,
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  faults: [{ at: 0, fault: { verb: "change", change: "add", member: 0 } }],
+  chaosMs: [3_000, 3_000],
+  script(run) {
+    const { network, replicas } = run.world;
+    const learner = replicas[4]!;
+    network.tamper = (request) => {
+      if (request[0] !== READY) return request;
+      network.tamper = (bytes) => bytes;
+      learner.pause();
+      run.submit(FAULTY, ["MEMBER.SET", "m1", "STAKE", 2, "FORCE"]);
+      run.after(500, () => replicas[FAULTY]!.receive(learner.self, request));
+      run.after(1_000, () => {
+        run.note("members", replicas[FAULTY]!.machine.membership.members.length);
+        learner.resume();
+      });
+      return undefined;
+    };
+  },
+  check: (run) => expectThat(run.notes.get("members") === 4, "safety", "a request of the epoch before has won a seat"),
+});
+
 export const FALSE_STATES: readonly Scenario[] = [
+  learnerBehindEnd,
   falseCommitsAttested,
   minimumFaultModel,
   falseState({
