@@ -1,6 +1,6 @@
-// Users, backups, locks, sessions and timers. The replica decides what the signed-in user may see and do.
+// Users, backups, suspended work, locks, sessions and timers. The replica decides what the signed-in user may see and do.
 import { signal, useSignal } from "@preact/signals";
-import type { ClientsReport, JsonWord } from "@quorate/client/api";
+import type { ClientsReport, JsonReply, JsonWord } from "@quorate/client/api";
 import { toHex } from "@quorate/core";
 import { useEffect } from "preact/hooks";
 import { download, fieldsOf, remove, request, run, signingFetch } from "../cluster/api.ts";
@@ -165,6 +165,44 @@ const TIMERS: List = {
   },
 };
 
+const SUSPENDED: List = {
+  title: ["Suspended work", "已暂停的工作"],
+  columns: [
+    ["Kind", "种类"],
+    ["Subject", "对象"],
+    ["Tenant", "租户"],
+    ["Commit", "提交"],
+    ["Error", "错误"],
+  ],
+  async load() {
+    const units = (await run("WORK.LIST")) as readonly JsonReply[];
+    return units.map(fieldsOf).map(({ commit, error, kind, number, subject, tenant }) => ({
+      id: String(number),
+      cells: [kind, subject, tenant, commit, (error as { error: string }).error].map((cell) => String(cell ?? "")),
+      actions: [
+        { label: ["Retry", "重试"], run: () => run("WORK.RETRY", String(number)) },
+        { label: ["Drop", "丢弃"], isDangerous: true, run: () => run("WORK.DROP", String(number)) },
+      ],
+    }));
+  },
+};
+
+/** If the user owns panels, feeds or follows, the replica names them, and the administrator decides. */
+async function dropUser(name: string): Promise<void> {
+  try {
+    await run("USER.DROP", name);
+  } catch (error) {
+    const [belongings] = /the user .* on which others may rely/.exec((error as Error).message) ?? [];
+    if (belongings === undefined) throw error;
+    if (
+      confirm(
+        t(`Delete the user with all that it owns? Now ${belongings}.`, `删除该用户及其拥有的全部内容？(${belongings})`),
+      )
+    )
+      await run("USER.DROP", name, "CASCADE");
+  }
+}
+
 const USERS: List = {
   title: ["Users", "用户"],
   columns: [
@@ -187,7 +225,7 @@ const USERS: List = {
           label: isOn ? ["Disable", "停用"] : ["Enable", "启用"],
           run: () => run("USER.SET", name, isOn ? "OFF" : "ON"),
         };
-        const remove: Action = { label: ["Delete", "删除"], isDangerous: true, run: () => run("USER.DROP", name) };
+        const remove: Action = { label: ["Delete", "删除"], isDangerous: true, run: () => dropUser(name) };
         const [first = [], ...selectors] = (rules ?? []) as readonly (readonly string[])[];
         const words = [
           ...(nopass === 1 ? ["nopass"] : []),
@@ -234,7 +272,7 @@ export function Administration() {
       <Entries list={USERS} />
       <NewUser />
       <Backup />
-      {[TENANTS, LOCKS, CLIENTS, SESSIONS, TIMERS, SLOW_COMMANDS].map((list) => (
+      {[SUSPENDED, TENANTS, LOCKS, CLIENTS, SESSIONS, TIMERS, SLOW_COMMANDS].map((list) => (
         <Entries key={list.title[0]} list={list} />
       ))}
     </>
