@@ -3,6 +3,8 @@
 const inside = (path) => `^packages/${path}`;
 const API_TYPES = inside("client/src/base/api\\.ts");
 const ACYCLIC = "^(packages/(client|machine|replica|node)/src|bench)/";
+/** The folders of the machine, lowest first. */
+const LAYERS = ["base", "store", "accounts", "cluster", "access", "keys", "run", "features", "waiting", "authoring"];
 
 /** Of the workspace, the source files at `path` may import only the files at `allowed`. */
 const only = (name, path, allowed) => ({
@@ -36,6 +38,12 @@ module.exports = {
     },
     only("evm-knows-no-other-package", "^packages/evm/src/", [inside("evm/")]),
     only("the-kernel-knows-no-service", "^packages/machine/src/", [inside("(core|machine)/")]),
+    ...LAYERS.map((layer, at) =>
+      only(`${layer}-knows-only-lower-folders`, inside(`machine/src/${layer}/`), [
+        inside("core/"),
+        inside(`machine/src/(${LAYERS.slice(0, at + 1).join("|")})/`),
+      ]),
+    ),
     only("server-knows-no-service", "^packages/server/src/", [inside("(core|machine|server)/"), API_TYPES]),
     only("replica-knows-no-service", "^packages/replica/src/", [
       inside("(core|engine|machine|server|replica)/"),
@@ -72,7 +80,7 @@ module.exports = {
       severity: "error",
       scope: "folder",
       // These import core, whose tests lead through the test kit to their users in `node`. The rule above covers their files.
-      from: { path: ACYCLIC, pathNot: inside("client/src/(receipts|audit|light)") },
+      from: { path: ACYCLIC, pathNot: inside("(client/src/(receipts|audit|light)|machine|replica|node)") },
       to: { circular: true },
     },
     {

@@ -202,10 +202,18 @@ const compiles = folders.includes(join(CONTRACTS)) && task !== "check";
 // Each contract takes seconds, and most verbs need only one.
 const contracts = task === "quorate" && !["bridge", "relay"].includes(rest[0]) ? ["Validators"] : [];
 const compile = compiles ? [[process.execPath, join(root, CONTRACTS, "compile.mjs"), ...contracts]] : [];
-for (const [command, ...args] of [...compile, ...(await tasks[task]())]) {
-  // npm changes to the root directory. File names in the arguments are relative to INIT_CWD.
-  const cwd = task === "quorate" || task === "sim" ? (process.env.INIT_CWD ?? process.cwd()) : root;
-  const { status, signal } = await runToEnd(command, args, cwd);
-  if (signal) process.kill(process.pid, signal);
-  if (status !== 0) process.exit(status ?? 1);
+const waiting = [...compile, ...(await tasks[task]())];
+// npm changes to the root directory. File names in the arguments are relative to INIT_CWD.
+const cwd = task === "quorate" || task === "sim" ? (process.env.INIT_CWD ?? process.cwd()) : root;
+let failure;
+async function runWaiting() {
+  while (waiting.length > 0 && failure === undefined) {
+    const [command, ...args] = waiting.shift();
+    const end = await runToEnd(command, args, cwd);
+    if (end.status !== 0) failure ??= end;
+  }
 }
+// The steps of the check do not depend on each other.
+await Promise.all(Array.from({ length: task === "check" ? 2 : 1 }, runWaiting));
+if (failure?.signal) process.kill(process.pid, failure.signal);
+if (failure !== undefined) process.exit(failure.status ?? 1);
