@@ -1,4 +1,4 @@
-// A machine with all services, for the checks of the kernel. A module in `MODULES` gets all checks from its examples.
+// A machine with all services, for the checks of the kernel. Each module gets all checks from its examples.
 import {
   Budget,
   type CommandDefinition,
@@ -11,12 +11,12 @@ import {
   type Reply,
   type Store,
 } from "@quorate/machine";
-import { searchModule } from "@quorate/search/module";
 import { clusterOf, Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
 import { presenceModule } from "../../../../examples/presence/presence.ts";
 import { moduleFor } from "../../../../services/ledger/test/module/driver.ts";
 import { Wallet } from "../../../../services/ledger/test/wallet.ts";
 import { Key } from "../../../machine/test/polls/fixtures.ts";
+import { SERVICES } from "../../src/services/services.ts";
 
 /** All loads are due after this time. */
 export const DUE_MS = 60_000;
@@ -38,7 +38,8 @@ const armStake: CommandDefinition = {
 };
 
 export const MODULES = [
-  searchModule,
+  // The driver loads the module of Redis, and the ledger needs a genesis.
+  ...SERVICES.flatMap(({ module, name }) => (name === "redis" || name === "ledger" ? [] : (module ?? []))),
   moduleFor([new Wallet(1)], { emptyBlockSeconds: DUE_MS / 1000 }),
   presenceModule,
   moduleOf({ name: "arm", title: "", commands: [armStake] }),
