@@ -7,6 +7,7 @@ it("a stale read is answered when the log has passed an expiry in a commit that 
   const driver = new Driver({ time: 1000 });
   driver.run("SET", "a", "1", "PX", "100");
   const reports = { check: () => undefined };
-  const reads = new Reads({ machine: driver.machine, reports, runtime: { logTime: 2000 } } as unknown as ReadsOptions);
+  const [clock, runtime] = [{ monotonic: () => 0 }, { logTime: 2000 }];
+  const reads = new Reads({ machine: driver.machine, clock, reports, runtime } as unknown as ReadsOptions);
   expect(reads.stale(["GET", "a"].map(bytesOf), "")).toMatchObject({ reply: { value: "1" } });
 });
