@@ -180,7 +180,8 @@ export class ClusterClock {
   linkDown(member: AuthorIndex, now: Millis, wall: Millis): void {
     this.#walls.reports.delete(member);
     this.#counts.reports.delete(member);
-    this.#counts.set(member, undefined);
+    // After a jump, the count is needed: a member that restarts counts on from an older commit.
+    if (this.aheadMs === 0) this.#counts.set(member, undefined);
     const known = this.#walls.offsets[member];
     if (known === undefined) return;
     this.#silent.set(member, now);
