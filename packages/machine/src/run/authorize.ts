@@ -1,5 +1,6 @@
 // Decides whether the running work may run a command. `Runner` asks it for each command, whether that comes from a block, a query,
-// a timer, a vote, a script or another command. No other code of the machine enforces the permissions of a user.
+// a timer, a vote, a script or another command. Feeds and follows, which write without a command, ask the same
+// `Permissions`. A feature checks itself who owns a timer, a panel or a receipt.
 import { OPERATORS_PANEL } from "@quorate/core";
 import { type Denial, denialReply, type Permissions, rulesPermit } from "../access/permissions.ts";
 import { accessErrors } from "../base/access-errors.ts";

@@ -1,4 +1,6 @@
 // On three processes with a small heap, one tenant runs the worst inputs. The locks and timers of another tenant keep working.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { DEFAULT_CONFIG, OK, type Reply } from "@quorate/machine";
 import { pause, RespClient, SEED, scaled } from "@quorate/test-kit";
 import { splitLine } from "@quorate/test-kit/driver";
@@ -95,7 +97,10 @@ it(
       for (const lines of worstInputs()) {
         if (performance.now() > until) return;
         for (const words of lines) eve.send(words);
-        await eve.replies(lines.length);
+        await eve.replies(lines.length).catch((cause) => {
+          const log = readFileSync(join(cluster.directoryOf(0), "log.jsonl"), "utf8").slice(-1000);
+          throw new Error(`${lines.at(-1)!.join(" ").slice(0, 100)}: ${log}`, { cause });
+        });
         count++;
       }
     }

@@ -141,7 +141,7 @@ function checkNewKey({ learners, members, observers }: Roster, key: Uint8Array):
 }
 
 /** In Byzantine mode, no single user may change the members, not even one with a key. */
-function authorize(context: CommandContext): Roster {
+function rosterToChange(context: CommandContext): Roster {
   if (context.members.areSelected) throw errors.memberSelected();
   if (context.isByzantine && !isApprovedBy(context, OPERATORS_PANEL))
     throw readPanel(context, OPERATORS_PANEL) ? errors.memberNeedsVote(OPERATORS_PANEL) : errors.memberFixed();
@@ -189,7 +189,7 @@ const openInvitations = ({ invitations }: Roster, time: Millis): readonly Invita
   invitations.filter(({ expiresAt }) => expiresAt > time);
 
 function invite(context: CommandContext, [name, token, ...rest]: Arguments): Reply {
-  const roster = authorize(context);
+  const roster = rosterToChange(context);
   const options = optionsOf(rest, { stake: 1, replace: 1, spare: 1, observer: 0, from: 1, ttl: 1, force: 0 });
   const [stake, replace, spare, ttl] = ["stake", "replace", "spare", "ttl"].map((option) => options.get(option)?.[0]);
   if (spare !== undefined && (stake ?? replace) !== undefined) throw syntaxError();
@@ -346,7 +346,7 @@ function deadMember(roster: Roster, time: Millis, reports: readonly DeathReport[
 }
 
 function set(context: CommandContext, [name, ...rest]: Arguments): Reply {
-  const roster = authorize(context);
+  const roster = rosterToChange(context);
   const options = optionsOf(rest, { stake: 1, address: 1, key: 2, force: 0 });
   let member = memberNamed(roster, name!);
   const [stake, address, key] = ["stake", "address", "key"].map((option) => options.get(option)?.[0]);
@@ -364,7 +364,7 @@ function set(context: CommandContext, [name, ...rest]: Arguments): Reply {
 }
 
 function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Arguments): Reply {
-  const roster = authorize(context);
+  const roster = rosterToChange(context);
   const bound = (arg: ByteString): number => rangedInteger(arg, 0, STAKE_TOTAL_MAX);
   const change = { kind: "fault", fault: { crash: bound(crash!), byzantine: bound(byzantine!) } } as const;
   const isForced = word(rest[0]) === "force";
@@ -453,7 +453,7 @@ export const memberCommands: CommandFamily = {
         { run: "MEMBER.CANCEL r2", reply: "(integer) 0" },
       ],
       run(context, [name]) {
-        const roster = authorize(context);
+        const roster = rosterToChange(context);
         const open = openInvitations(roster, context.time);
         const isOther = (pending: Learner): boolean => pending.name !== name;
         if ([...roster.learners, ...open].every(isOther)) return integer(0);
@@ -582,7 +582,7 @@ export const memberCommands: CommandFamily = {
       syntax: "MEMBER.REMOVE name [FORCE]",
       examples: [{ run: "MEMBER.REMOVE r1 FORCE", reply: `(error) ${WORDS.memberLast}` }],
       run(context, [name, ...rest]) {
-        const roster = authorize(context);
+        const roster = rosterToChange(context);
         const isForced = optionsOf(rest, { force: 0 }).has("force");
         if (removeObserver(context, name!)) return integer(roster.epoch);
         return beginEpoch(context, { kind: "remove", number: memberNamed(roster, name!).number }, isForced);

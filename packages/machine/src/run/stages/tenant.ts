@@ -9,17 +9,17 @@ export const JOURNAL = "journal";
 export const tenant: Stage<Runner> = (work, context, next) => {
   if (work.tenant === 0 || !context.isOutermost) return next(work);
   const { budget, tenants } = context;
-  const [payer, isQuery] = [tenants.at(work.tenant), work.grant === "query"];
-  if (payer === undefined) return next(work);
+  const [paying, isQuery] = [tenants.at(work.tenant), work.grant === "query"];
+  if (paying === undefined) return next(work);
   // After an idle period, log time is behind the timestamp of the command. A refusal costs nothing: otherwise clients that repeat
   // their commands would keep the tenant without steps.
-  if (work.command !== undefined && tenants.readyAt(payer, isQuery) > work.now)
-    return refusal(accessErrors.tenantSteps.reply(payer.steps));
+  if (work.command !== undefined && tenants.readyAt(paying, isQuery) > work.now)
+    return refusal(accessErrors.tenantSteps.reply(paying.steps));
   const { passiveSteps, stepsUsed } = budget;
   const outcome = next(work);
   const steps = budget.stepsUsed - stepsUsed;
   const ofJournals = work.kind === JOURNAL ? steps : budget.passiveSteps - passiveSteps;
   // Log time stands still while a cluster only reads.
-  tenants.spend(payer, steps, isQuery ? work.now : context.time, isQuery, ofJournals);
+  tenants.spend(paying, steps, isQuery ? work.now : context.time, isQuery, ofJournals);
   return outcome;
 };
