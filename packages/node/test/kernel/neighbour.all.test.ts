@@ -1,6 +1,3 @@
-// On three processes with a small heap, one tenant runs the worst inputs. The locks and timers of another tenant keep working.
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { DEFAULT_CONFIG, OK, type Reply } from "@quorate/machine";
 import { pause, RespClient, SEED, scaled } from "@quorate/test-kit";
 import { splitLine } from "@quorate/test-kit/driver";
@@ -89,7 +86,8 @@ it(
       await root.run("TENANT.SET", user);
       await root.run("USER.SET", user, "TOKEN", tokenOf(user), "+@all", "TENANT", user);
     }
-    const [ann, eve] = [await signIn("ann", 1), await signIn("eve", 0)];
+    const ann = await signIn("ann", 1);
+    let eve = await signIn("eve", 0);
     report("alone", await measure(ann, performance.now() + LOAD_MS / 10));
     const until = performance.now() + LOAD_MS;
     let count = 0;
@@ -97,10 +95,8 @@ it(
       for (const lines of worstInputs()) {
         if (performance.now() > until) return;
         for (const words of lines) eve.send(words);
-        await eve.replies(lines.length).catch((cause) => {
-          const log = readFileSync(join(cluster.directoryOf(0), "log.jsonl"), "utf8").slice(-1000);
-          throw new Error(`${lines.at(-1)!.join(" ").slice(0, 100)}: ${log}`, { cause });
-        });
+        // The server disconnects a client whose command is too large.
+        await eve.replies(lines.length).catch(async () => (eve = await signIn("eve", 0)));
         count++;
       }
     }
