@@ -32,6 +32,8 @@ const SILENCE_MS: Millis = 5000;
 /** The pause after a request that all members have refused doubles up to this time. */
 const PAUSE_MS_MAX: Millis = 1000;
 const PAUSE_MS_MIN: Millis = 16;
+/** From this step on, the search accepts few signers, because a Byzantine member can differ for ever. */
+const FEW_SIGNERS_STEP = 4 * STEP_MIN;
 
 export type Answer = FrameOf<typeof TARGET | typeof NO_TARGET>;
 
@@ -133,7 +135,8 @@ export class TargetSearch {
     const endsAt = isAnswered
       ? request.askedAt + this.#pauseMs
       : (request.endsAt ?? request.askedAt + request.frame.step + SILENCE_MS);
-    if (best !== undefined && (isAnswered || now >= endsAt)) return this.#choose(request, best);
+    if (best !== undefined && (isAnswered || now >= endsAt) && !this.#lacksSigners(request, best))
+      return this.#choose(request, best);
     if (now < endsAt) this.wakeAt = endsAt;
     else {
       if (isEnough) this.widen();
@@ -252,6 +255,15 @@ export class TargetSearch {
       .filter((offer) => isBacked(offer, false) || (!this.hasHonestOffers && isEndState(this.#ports.ends, offer.claim)))
       .sort((left, right) => right.claim.last - left.claim.last);
     return proven.find((offer) => frame.resumes && isBacked(offer, true)) ?? proven[0];
+  }
+
+  /** Whether a Byzantine signer could delay each page of this offer, and another request may find more signers. */
+  #lacksSigners({ answers, epoch, frame }: Request, { name }: Offer): boolean {
+    if (frame.resumes || frame.step >= FEW_SIGNERS_STEP || !this.hasHonestOffers) return false;
+    const signers = [...answers].flatMap(([member, answer]) =>
+      typeof answer !== "string" && answer.name === name ? member : [],
+    );
+    return stakeOf(epoch, signers) <= 2 * epoch.fault.byzantine;
   }
 
   #choose(request: Request, { claim, name }: Offer): Target {

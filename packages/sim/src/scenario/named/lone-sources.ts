@@ -1,6 +1,6 @@
 // A faulty member is the only source of a copy, and answers just before each time-out. The honest members have the state too.
 import type { Millis } from "@quorate/core";
-import { CHUNKS, decodeFrame, encodeFrame, isSupervisorFrame } from "@quorate/engine/internals";
+import { CHUNKS, decodeFrame, encodeFrame, isSupervisorFrame, PAGE, TARGET_REQUEST } from "@quorate/engine/internals";
 import { endlessState, ScriptedSource, Stall } from "../../adversary/scripted-source.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
@@ -19,6 +19,7 @@ function loneSource(
   parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>,
   withinMs: Millis,
   attack: (run: ScenarioRun) => void,
+  abandoned = 1,
 ): Scenario {
   return defineScenario({
     stakes: equalStakes(4),
@@ -46,7 +47,7 @@ function loneSource(
       });
     },
     check: (run) => [
-      ...expectMarks(run, "snapshot-abandoned", 1),
+      ...expectMarks(run, "snapshot-abandoned", abandoned),
       ...expectNote(run, "caught up after", { most: withinMs }),
     ],
   });
@@ -121,4 +122,31 @@ const lastSourceStalls = loneSource(
   },
 );
 
-export const LONE_SOURCES: readonly Scenario[] = [endStateFirst, copyUnderOldRule, lastSourceStalls];
+/** Seed 1677 of the scenario `transfers`. */
+const secondSignerStalls = loneSource(
+  {
+    name: "second-signer-stalls",
+    about: "honest members pin different states, and a member that stalls signs the newer one: the receiver asks again",
+  },
+  3_000,
+  (run) => {
+    const { events, network, replicas } = run.world;
+    const stall = new Stall(events, STALL_MS);
+    const late = new Set([FAULTY, HONEST[0]!]);
+    run.after(3_000, keepWriting(run, [HONEST[0]!]));
+    network.tamper = (bytes, from, to) => {
+      if (from === FAULTY && bytes[0] === PAGE) stall.pass(bytes, (frame) => replicas[to]!.receive(from, frame));
+      else if (bytes[0] === TARGET_REQUEST && late.delete(to)) run.after(200, () => replicas[to]!.receive(from, bytes));
+      else return bytes;
+      return undefined;
+    };
+  },
+  0,
+);
+
+export const LONE_SOURCES: readonly Scenario[] = [
+  endStateFirst,
+  copyUnderOldRule,
+  lastSourceStalls,
+  secondSignerStalls,
+];
