@@ -483,3 +483,10 @@ describe("the audit log", () => {
     expect(trails).not.toContain("abab");
   });
 });
+
+it("a signed command without a session is refused, and leaves no record, if it is valid for more than an hour", () => {
+  const driver = new Members();
+  const command = driver.signed("admin", ADMIN_KEY, "SET a 1", { notAfter: 2 ** 47 });
+  expect(driver.log(R2, encodeCommand(command))).toContain("sign an earlier notAfter");
+  expect([driver.read("GET a"), driver.recordsOf("replies.signature")]).toEqual(["(nil)", []]);
+});

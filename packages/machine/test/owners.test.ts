@@ -140,3 +140,27 @@ describe("a function that an administrator calls", () => {
     expect(call(driver, "'PANEL.SET', 'own', 'VOTERS', 'eve'")).toContain("NOPERM");
   });
 });
+
+it("the voters and the ballots that a user writes count for that user, and outlast it in the votes of others", () => {
+  const driver = new VoteDriver({ config: { recordBytesPerUserMax: 1000 } });
+  for (const line of [ROOT, "USER.SET ann +@all", "USER.SET bob +@all"]) driver.cli(line);
+  const many = Array.from({ length: 20 }, (_, at) => `voter${at}`).join(" ");
+  expect(driver.as("ann", `PANEL.SET p VOTERS ${many}`)).toContain("the user owns 1000 bytes");
+  driver.as("ann", "PANEL.SET p SELF ALL VOTERS ann bob");
+  driver.as("bob", "VOTE.OPEN p subject 9000");
+  driver.as("ann", "VOTE.CAST 1 ann yes");
+  expect(driver.as("root", "USER.DROP ann")).toContain("owns panels");
+  driver.as("root", "USER.DROP ann CASCADE");
+  driver.passDeadlines(100);
+  expect([driver.as("bob", "PANEL.LIST"), driver.as("bob", "VOTE.CAST 1 bob yes")]).toEqual([
+    "(empty array)",
+    "approved",
+  ]);
+  expect(driver.miscounted()).toEqual([]);
+});
+
+it("a condition of TXN compares no value for a user that may not read it", () => {
+  const driver = withUsers();
+  driver.as("root", "USER.SET blind +@write");
+  expect(driver.as("blind", "TXN IF VALUE precious = 1")).toMatch(/NOPERM.*'get'/);
+});

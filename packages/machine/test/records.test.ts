@@ -194,3 +194,49 @@ describe("a command that a hook calls", () => {
     expect(counts).toEqual([1, 2]);
   });
 });
+
+describe("records with owners and without deadlines", () => {
+  const kind = { name: "diary.page", hasOwners: true };
+  const put: CommandDefinition = {
+    ...notes("diary").families[0]!.commands[0]!,
+    run(context, [key = ""]) {
+      context.records(kind).put(key, "", context.owners.idOf(context.user));
+      return OK;
+    },
+  };
+  const diary: Module = { name: "diary", records: [kind], families: [{ name: "diary", title: "", commands: [put] }] };
+
+  function withUsers(module: Module): Driver {
+    const driver = new Driver({ modules: [module] });
+    for (const [at, name] of ["ann", "bob"].entries())
+      driver.cli(`USER.SET ${name} TOKENHASH ${String(at).repeat(64)} +@all`);
+    return driver;
+  }
+
+  it("end with their user, also on several pages and with the longest keys", () => {
+    const driver = withUsers(diary);
+    for (const user of ["ann", "bob"]) {
+      driver.user = user;
+      driver.commit(Array.from({ length: 1200 }, (_, at) => ["diary.put", `${at} ${user}`.padEnd(1400)]));
+    }
+    expect(driver.run("diary.put", "x".repeat(1401)).kind).toBe("error");
+    driver.cli("USER.DROP ann");
+    driver.passDeadlines(100);
+    expect(driver.recordsOf(kind.name).map((key) => key.includes("bob"))).toEqual(Array(1200).fill(true));
+    expect([driver.machine.census.suspended, driver.miscounted()]).toEqual([0, []]);
+  });
+
+  it("of a suspended module do not hold up the release of a user that has none", () => {
+    const driver = withUsers({
+      ...diary,
+      endCommit() {
+        throw new TypeError("a defect");
+      },
+    });
+    driver.cli("diary.put a");
+    driver.cli("USER.DROP ann");
+    driver.passDeadlines(100);
+    expect(driver.cli("WORK.LIST")).not.toContain("users.release");
+    expect(driver.machine.census.suspended).toBe(1);
+  });
+});

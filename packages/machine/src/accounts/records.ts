@@ -37,6 +37,8 @@ export interface RecordParts {
 const [PLAIN, OWNED] = ["u", "o"];
 /** Counted for each record besides its key and value. */
 const RECORD_BYTES = 64;
+/** The release of a user keeps such a key in the id of its deadline. */
+const OWNED_KEY_BYTES_MAX = 1400;
 /** The list of deadlines has 48 bits for a time. */
 export const DEADLINE_MAX: Millis = 2 ** 48 - 2;
 
@@ -58,7 +60,7 @@ export function countRecord(usage: UsageTable, key: ByteString, record: ByteStri
 const sizeOf = (key: ByteString, record: ByteString): number => RECORD_BYTES + key.length + record.length;
 
 /**
- * The records of one kind, ordered by their keys. A key or an id has room for 1,480 bytes, together with the name of its kind. `put`
+ * The records of one kind, ordered by their keys. A key or an id has room for 1,480 bytes, together with the name of its kind; a key with an owner, for 1,400. `put`
  * and `setDeadline` throw for longer ones, so a command checks the length of each name from which a hook builds a key.
  */
 export class Records implements StoreReader {
@@ -104,6 +106,7 @@ export class Records implements StoreReader {
     const { batch, budget, config, usage } = this.#parts;
     const { hasOwners = false, name } = this.#kind;
     if (!hasOwners && owner !== NO_USER) throw new TypeError(`records of the kind ${name} have no owners`);
+    if (hasOwners && key.length > OWNED_KEY_BYTES_MAX) throw errors.nameTooLong();
     const [storeKey, payer] = [this.#prefix + key, { owner, tenant }];
     const head = hasOwners ? packPayer(payer) : "";
     const [before, record] = [batch.peek(storeKey), head + value];

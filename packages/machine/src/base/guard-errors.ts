@@ -9,6 +9,8 @@ const WORDS = {
   guardSignature:
     "NOPERM the command has no valid signature of its user for this cluster; send it with a client that has the user's key",
   guardRepeated: "INDETERMINATE the signed command has run before, and its reply was too long to keep; read its result",
+  guardTooEarly:
+    "ERR the signed command is valid for more than {0} ms, so it was not applied; a member could submit it again in its last hour; sign an earlier notAfter, or use a session",
   guardUnbound:
     "NOPERM the user is not bound to the member that has written the command; use another replica, or ask an administrator for USER.SET name MEMBER member",
   guardAdministration: "NOPERM in a guarded cluster, only a user with a key or a vote can run '{0}'",

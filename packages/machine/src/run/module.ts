@@ -26,6 +26,7 @@ import type { Projection } from "../accounts/meta.ts";
 import type { Records, RecordsName } from "../accounts/records.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Arguments, Authority, CommandFacts, KnownCommand, KnownCommands, Message } from "../base/command.ts";
+import type { KeyType } from "../base/key-types.ts";
 import type { LoggedCommand } from "../base/logged-command.ts";
 import type { Random } from "../base/random.ts";
 import type { ErrorReply, Reply } from "../base/reply.ts";
@@ -177,6 +178,8 @@ export interface RegisteredDeadline extends DeadlineKind, Registered {}
 export interface CommandTable extends KnownCommands<TableEntry> {
   /** Those of the services, and then the built-in ones. */
   readonly modules: readonly Module[];
+  /** The commands that read a whole value, by its type. */
+  readonly readers: ReadonlyMap<KeyType, TableEntry>;
   /** The kinds of deadlines, and the kinds of records with owners, by name. */
   readonly deadlines: ReadonlyMap<string, RegisteredDeadline>;
   readonly records: ReadonlyMap<string, RecordKind>;

@@ -42,6 +42,7 @@ export interface KernelParts {
   readonly deadlines: Deadlines;
   readonly suspensions: Suspensions;
   readonly tenants: Tenants;
+  readonly usage: Pick<UsageTable, "ofKind" | "ofTenant">;
 
   readonly members: Members;
   readonly levels: Levels;

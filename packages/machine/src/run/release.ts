@@ -34,7 +34,7 @@ export function discard(context: CommandContext, deadline: Deadline): void {
 export const releases: DeadlineKind = {
   name: "users.release",
   run(context, { id }) {
-    const { commands, databases, garbage, tenants } = context;
+    const { databases, garbage, tenants } = context;
     const from = new Unpacker(id);
     const [tenant, user] = [from.varint(), from.varint()];
     // A module without tenants gives its deadlines to the cluster, whichever tenant the user has.
@@ -44,9 +44,8 @@ export const releases: DeadlineKind = {
     else if (user === NO_USER) for (const prefix of tenantRecords(tenant)) garbage.add({ kind: "prefix", prefix });
     else
       databases.visit(tenants.exists(tenant) ? tenant : 0, () => {
-        const cursor = releaseRecords(context, user, from.rest());
+        const cursor = releaseNext(context, user, from.rest());
         if (cursor !== undefined) release(context, tenant, user, cursor);
-        else for (const module of commands.modules) module.release?.(context, user);
       });
     return { hasMore: deadline !== undefined };
   },
@@ -58,14 +57,19 @@ function firstOf({ deadlines, suspensions }: CommandContext, tenant: number, use
   return suspended === undefined ? deadlines.first(prefix) : deadlineOf(suspended);
 }
 
-/** Searches one page of the next kind in which the user still owns records. Returns the cursor; undefined at the end. */
-function releaseRecords(context: CommandContext, user: number, cursor: ByteString): ByteString | undefined {
+/**
+ * Searches one page of the next kind in which the user still owns records. After the kinds, each step calls the hook of one module.
+ * Returns the cursor; undefined at the end.
+ */
+function releaseNext(context: CommandContext, user: number, cursor: ByteString): ByteString | undefined {
   const kinds = [...context.commands.records.values()];
   const from = new Unpacker(cursor || varint(0));
-  for (let [at, start] = [from.varint(), from.rest()]; at < kinds.length; [at, start] = [at + 1, ""]) {
+  let at = from.varint();
+  for (let start = from.rest(); at < kinds.length; [at, start] = [at + 1, ""]) {
     const kind = kinds[at]!;
+    // The module may be suspended.
+    if (context.usage.ofKind(kind.name, { owner: user, tenant: 0 }).count === 0) continue;
     const records = context.records(kind);
-    if (records.usageOf(user).count === 0) continue;
     const page = records.owners({ ...PAGE, from: start, to: undefined });
     for (const [key, owner] of page) {
       if (owner !== user) continue;
@@ -74,5 +78,7 @@ function releaseRecords(context: CommandContext, user: number, cursor: ByteStrin
     }
     if (page.length > 0) return `${varint(at)}${page.at(-1)![0]}\0`;
   }
-  return undefined;
+  const modules = context.commands.modules.filter((module) => module.release !== undefined);
+  modules[at - kinds.length]?.release?.(context, user);
+  return at + 1 < kinds.length + modules.length ? varint(at + 1) : undefined;
 }

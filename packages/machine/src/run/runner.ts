@@ -53,7 +53,7 @@ import type { Digests } from "../store/digests.ts";
 import { authorize, denialOf, isAdministrator, isVotedUserChange, keyFilterOf } from "./authorize.ts";
 import { commandWork, loggedWork } from "./command-work.ts";
 import type { BuiltInModule, CommandDefinition, CommandTable, RecordKind, TableEntry, Watcher } from "./module.ts";
-import type { OpenParts } from "./parts.ts";
+import type { KernelParts, OpenParts } from "./parts.ts";
 import { type Executor, failureOf, pipeline } from "./pipeline.ts";
 import { runWithinLimits } from "./run-command.ts";
 import { commandsWithin } from "./table.ts";
@@ -95,6 +95,7 @@ export class Runner implements Executor {
   readonly deadlines: Deadlines;
   readonly suspensions: Suspensions;
   readonly tenants: Tenants;
+  readonly usage: KernelParts["usage"];
   readonly members: Members;
   readonly levels: Levels;
   readonly allowances: Allowances;
@@ -160,6 +161,7 @@ export class Runner implements Executor {
     this.deadlines = parts.deadlines;
     this.suspensions = parts.suspensions;
     this.tenants = parts.tenants;
+    this.usage = parts.usage;
     this.members = parts.members;
     this.levels = parts.levels;
     this.allowances = parts.allowances;

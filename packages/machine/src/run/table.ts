@@ -38,7 +38,10 @@ export function tableOf(ofServices: readonly Module[], builtIn: readonly Module[
     }
   }
   const ofServers = modules.flatMap(({ serverCommands = [] }) => serverCommands);
-  return Object.assign(table, { ofServers, modules, deadlines, records });
+  const readers = new Map(
+    [...table.values()].flatMap((each) => (each.readsWhole ? [[each.readsWhole.type, each]] : [])),
+  );
+  return Object.assign(table, { ofServers, readers, modules, deadlines, records });
 }
 
 function register<Kind extends { readonly name: string }>(

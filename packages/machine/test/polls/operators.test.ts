@@ -32,3 +32,11 @@ it("a member that fills the quotas of a user does not stop that user's votes thr
   expect(driver.recordsOf("votes.poll", "votes.open", "votes.motion")).toEqual([]);
   expect(driver.recordsOf("votes").filter((key) => /^d|^c.* /.test(key))).toEqual([]);
 });
+
+it("an administrator does not end a vote of the operators by dropping its opener", () => {
+  const driver = withUsers({ cluster: { ...clusterOf(5), operators: cluster.operators } });
+  expect(driver.as("ann", `${OPEN} THEN 3 EVICTION.SET 0 noeviction`)).toBe("(integer) 1");
+  expect(driver.as("root", "USER.DROP ann")).toBe("(integer) 1");
+  driver.passDeadlines(100);
+  expect(driver.cli(operator.ballot(driver, 1, "yes"))).toBe("approved");
+});

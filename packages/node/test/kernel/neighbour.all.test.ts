@@ -1,3 +1,5 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { DEFAULT_CONFIG, OK, type Reply } from "@quorate/machine";
 import { pause, RespClient, SEED, scaled } from "@quorate/test-kit";
 import { splitLine } from "@quorate/test-kit/driver";
@@ -96,7 +98,12 @@ it(
         if (performance.now() > until) return;
         for (const words of lines) eve.send(words);
         // The server disconnects a client whose command is too large.
-        await eve.replies(lines.length).catch(async () => (eve = await signIn("eve", 0)));
+        await eve.replies(lines.length).catch(async () => {
+          eve = await signIn("eve", 0).catch(() => {
+            const log = readFileSync(join(cluster.directoryOf(0), "log.jsonl"), "utf8").slice(-4000);
+            throw new Error(`r1 has ended at input ${count}, ${lines.at(-1)!.join(" ").slice(0, 100)}: ${log}`);
+          });
+        });
         count++;
       }
     }

@@ -184,3 +184,25 @@ it("a new user with the name of a dropped one gets the replies of a stranger", (
     expect(namesake, lines.join("; ")).toBe(stranger);
   }
 });
+
+it("a user without rules gets the same replies, whatever the keys contain", () => {
+  const ofKeys = OF_USERS.filter(
+    ({ command, lines }) => lines.length > 1 && keysOf(command.keys, lines.at(-1)!).length > 0,
+  );
+  for (const { command, lines } of sample(ofKeys, scaled({ small: 15, all: 1, long: 1 }))) {
+    // `WATCH` and `FENCE` belong to a connection. They tell only whether a key has changed, or a token holds.
+    if (command.categories.includes("connection")) continue;
+    const last = lines.at(-1)!;
+    const [filled, empty] = [lines.slice(0, -1), []].map((setup) => {
+      const world = new World();
+      world.must("root", "USER.SET newcomer");
+      world.all("mallory", setup);
+      // A part of a command can be valid, and need fewer permissions.
+      return world.all(
+        "newcomer",
+        last.map((_, at) => last.slice(0, at + 1)),
+      );
+    });
+    expect(filled, last.join(" ")).toEqual(empty);
+  }
+});

@@ -6,8 +6,8 @@ import { performance } from "node:perf_hooks";
 export interface OrderedOptions {
   /** Size of the waiting work. */
   readonly bytesMax: number;
-  /** The time that it may take in one turn. */
-  readonly turnMs: number;
+  /** The time that it may take in one turn, if the rest of the last turn has taken `othersMs`. */
+  turnMs(othersMs: number): number;
   /** How long work may wait without interruption. */
   readonly behindMsMax: number;
   /** A limit was exceeded, and all waiting work was dropped. */
@@ -32,6 +32,8 @@ export class WorkQueue {
   #bytes = 0;
   #usedMs = 0;
   #behindSince = 0;
+  #othersMs = 0;
+  #turnStart = 0;
   #nextTurn: NodeJS.Immediate | undefined;
 
   /** Without `ordered`, long tasks take turns. */
@@ -44,7 +46,7 @@ export class WorkQueue {
   }
 
   get #turnMs(): number {
-    return this.#ordered?.turnMs ?? TURN_MS_MAX;
+    return this.#ordered?.turnMs(this.#othersMs) ?? TURN_MS_MAX;
   }
 
   /** Each step must be short. `bytes` is the memory that the steps hold. */
@@ -65,9 +67,13 @@ export class WorkQueue {
   }
 
   readonly #continue = (): void => {
+    const usedMs = this.#usedMs;
     this.#nextTurn = undefined;
     this.#usedMs = 0;
     if (!this.isBehind) return;
+    const now = performance.now();
+    this.#othersMs = now - Math.max(this.#turnStart, this.#behindSince) - usedMs;
+    this.#turnStart = now;
     this.#nextTurn = setImmediate(this.#continue);
     for (const task of this.#tasks) {
       if (this.#usedMs >= this.#turnMs) break;

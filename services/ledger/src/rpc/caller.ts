@@ -1,8 +1,9 @@
 // Runs commands of the ledger with the permissions of one client.
+import { setMaxListeners } from "node:events";
 import type { Reply } from "@quorate/machine";
 import { Connection, type RouteHost } from "@quorate/server";
 import type { ReadShares } from "./read-shares.ts";
-import { rpcErrorOf } from "./rpc-error.ts";
+import { RpcError, rpcErrorOf, SERVER_ERROR } from "./rpc-error.ts";
 
 const [SEND, PARK, QUERY] = ["ETH.SEND", "PARK", "ETH.QUERY"].map((word) => Buffer.from(word)) as [
   Buffer,
@@ -10,17 +11,27 @@ const [SEND, PARK, QUERY] = ["ETH.SEND", "PARK", "ETH.QUERY"].map((word) => Buff
   Buffer,
 ];
 
+const CLOSED = new RpcError(SERVER_ERROR, "the connection is closed");
+
 export class Caller {
   readonly #host: RouteHost;
   readonly #shares: ReadShares;
+  readonly #left = new AbortController();
   readonly user: string | undefined;
   /** The time that its reads have run. */
   readMs = 0;
 
   constructor(host: RouteHost, shares: ReadShares, user: string | undefined) {
     this.#shares = shares;
+    // Each send of a batch can wait for a read.
+    setMaxListeners(0, this.#left.signal);
     this.#host = host;
     this.user = user;
+  }
+
+  /** The client has left. Its reads no longer wait for their turn. */
+  close(): void {
+    this.#left.abort(CLOSED);
   }
 
   /** Resolves after the commit. `status` is as in ETH.SEND. */
@@ -43,7 +54,7 @@ export class Caller {
   async #read(method: string, parameters: readonly unknown[], stale: boolean): Promise<string> {
     const words = [QUERY, Buffer.from(method), Buffer.from(JSON.stringify(parameters))];
     let usedMs = 0;
-    await this.#shares.begin(this.user);
+    await this.#shares.begin(this.user, this.#left.signal);
     try {
       return textIn(await this.#run(words, stale, (ms) => (usedMs = ms)));
     } finally {

@@ -9,7 +9,7 @@ it("users that read without a pause share half of the time equally, however many
   const usedMs = { eve: 0, ann: 0 };
   async function read(user: keyof typeof usedMs, ms: number): Promise<void> {
     for (;;) {
-      await shares.begin(user);
+      await shares.begin(user, new AbortController().signal);
       usedMs[user] += ms;
       shares.end(user, ms);
     }
@@ -18,4 +18,21 @@ it("users that read without a pause share half of the time equally, however many
   void read("ann", 50);
   await vi.advanceTimersByTimeAsync(1_000_000);
   expect([usedMs.eve, usedMs.ann].map((ms) => Math.round(ms / 50_000) / 20)).toEqual([0.25, 0.25]);
+});
+
+it("the reads of clients that have left do not delay a later read of their user", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  const [shares, stays] = [new ReadShares(), new AbortController().signal];
+  await shares.begin("ann", stays);
+  shares.end("ann", 2500);
+  for (let client = 0; client < 300; client++) {
+    const leaves = new AbortController();
+    const read = shares.begin("ann", leaves.signal);
+    leaves.abort(new Error("left"));
+    await expect(read).rejects.toThrow("left");
+  }
+  const started = vi.fn();
+  void shares.begin("ann", stays).then(started);
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(started).toHaveBeenCalled();
 });

@@ -13,19 +13,31 @@ interface Reader {
   /** The time at which the user has saved all that it can. */
   fullAt: number;
   open: number;
-  readonly waiting: (() => void)[];
+  /** Oldest first. */
+  readonly waiting: Set<() => void>;
   timer: NodeJS.Timeout | undefined;
 }
 
 export class ReadShares {
   readonly #readers = new Map<string | undefined, Reader>();
 
-  /** Resolves when the user may start a read. Call `end` after that read. */
-  begin(user: string | undefined): Promise<void> {
+  /** Resolves when the user may start a read; call `end` after that read. Rejects if the client leaves before. */
+  begin(user: string | undefined, left: AbortSignal): Promise<void> {
+    left.throwIfAborted();
     let reader = this.#readers.get(user);
-    if (reader === undefined) this.#readers.set(user, (reader = { fullAt: 0, open: 0, waiting: [], timer: undefined }));
-    return new Promise((start) => {
-      reader.waiting.push(start);
+    if (reader === undefined)
+      this.#readers.set(user, (reader = { fullAt: 0, open: 0, waiting: new Set(), timer: undefined }));
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        reader.waiting.delete(start);
+        reject(left.reason);
+      };
+      const start = (): void => {
+        left.removeEventListener("abort", leave);
+        resolve();
+      };
+      left.addEventListener("abort", leave, { once: true });
+      reader.waiting.add(start);
       this.#admit(reader);
     });
   }
@@ -36,7 +48,7 @@ export class ReadShares {
     for (const [name, other] of this.#readers) {
       if (other === reader) continue;
       if (other.fullAt > now) sharing++;
-      else if (other.open + other.waiting.length === 0) this.#readers.delete(name);
+      else if (other.open + other.waiting.size === 0) this.#readers.delete(name);
     }
     reader.open--;
     reader.fullAt = Math.max(reader.fullAt, now) + (usedMs * sharing) / SHARE;
@@ -48,12 +60,14 @@ export class ReadShares {
     // Each further read could be a long one, until the user has saved half of its time again.
     const openMax = waitMs > -SAVED_MS / 2 ? 1 : OPEN_MAX;
     clearTimeout(reader.timer);
-    if (waitMs > 0 && reader.waiting.length > 0)
+    if (waitMs > 0 && reader.waiting.size > 0)
       reader.timer = setTimeout(() => this.#admit(reader), Math.ceil(waitMs)).unref();
     else
-      while (reader.waiting.length > 0 && reader.open < openMax) {
+      for (const start of reader.waiting) {
+        if (reader.open >= openMax) break;
         reader.open++;
-        reader.waiting.shift()!();
+        reader.waiting.delete(start);
+        start();
       }
   }
 }

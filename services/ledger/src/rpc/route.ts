@@ -120,6 +120,7 @@ class RpcSession implements RouteSession {
 
   close(): void {
     this.#isClosed = true;
+    this.#context.caller.close();
     this.#context.subscriptions?.close();
   }
 

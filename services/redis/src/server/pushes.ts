@@ -12,6 +12,8 @@ export interface PushesOptions {
 
 /** Each command of another tenant waits for several turns. */
 const TENANT_TURN_MS = 5;
+/** Of the time that other work takes. Otherwise the long commands of one tenant would make the queue of another overflow. */
+const TENANT_SHARE = 1 / 2;
 
 export class Pushes {
   readonly #options: PushesOptions;
@@ -52,9 +54,11 @@ export class Pushes {
       get bytesMax() {
         return bytesMax * share();
       },
-      get turnMs() {
-        return Math.min(TURN_MS_MAX * share(), tenant === 0 ? Infinity : TENANT_TURN_MS);
-      },
+      turnMs: (othersMs) =>
+        Math.min(
+          TURN_MS_MAX * share(),
+          tenant === 0 ? Infinity : Math.max(TENANT_TURN_MS, TENANT_SHARE * othersMs * share()),
+        ),
       overflowed: () => overflowed(tenant),
       drained() {
         behind.delete(tenant);

@@ -69,10 +69,14 @@ interface Topic {
   readonly matches: ((channel: ByteString) => boolean) | undefined;
 }
 
-interface MemberCounts {
+interface Counts {
   readonly topics: Record<SubscriptionKind, ByteMap<Topic>>;
-  /** By the database of their tenant. */
-  readonly patterns: Map<number, Set<Topic>>;
+  bytes: number;
+}
+
+interface MemberCounts {
+  /** By database; 0: no tenant. */
+  readonly tenants: Map<number, Counts>;
   bytes: number;
 }
 
@@ -85,7 +89,10 @@ interface Member {
   isReporting: boolean;
 }
 
-const noCounts = (): MemberCounts => ({ topics: byKind(() => new ByteMap()), patterns: new Map(), bytes: 0 });
+const noCounts = (): MemberCounts => ({ tenants: new Map(), bytes: 0 });
+
+const topicOf = ({ tenants }: MemberCounts, kind: SubscriptionKind, name: ByteString): Topic | undefined =>
+  tenants.get(tenantOfName(name))?.topics[kind].get(name);
 
 export class SubscriberCounts {
   readonly #peers: Peers;
@@ -110,7 +117,9 @@ export class SubscriberCounts {
   up(number: MemberNumber): void {
     const member: Member = {
       counts: noCounts(),
-      changed: byKind((kind) => new ByteSet(this.#own.topics[kind].keys())),
+      changed: byKind(
+        (kind) => new ByteSet([...this.#own.tenants.values()].flatMap(({ topics }) => [...topics[kind].keys()])),
+      ),
       reported: byKind(() => new ByteSet()),
       isFirst: true,
       isReporting: false,
@@ -144,7 +153,7 @@ export class SubscriberCounts {
   }
 
   of(kind: SubscriptionKind, name: ByteString): number {
-    return this.#members().reduce((sum, { topics }) => sum + (topics[kind].get(name)?.count ?? 0), 0);
+    return this.#members().reduce((sum, member) => sum + (topicOf(member, kind, name)?.count ?? 0), 0);
   }
 
   /** The names with subscribers that match a pattern. Throws a `CommandError` when the steps of this second are used. */
@@ -152,11 +161,11 @@ export class SubscriberCounts {
     this.#compareFor(tenant);
     const matches = globOf(pattern, this.#budget);
     const names = new ByteSet();
-    for (const { topics } of this.#members()) {
-      for (const name of topics[kind].keys()) {
+    for (const { tenants } of this.#members()) {
+      for (const name of tenants.get(tenant)?.topics[kind].keys() ?? []) {
         if (--this.#account.steps < 0)
           throw new CommandError("ERR too many comparisons with patterns in this second; retry");
-        if (tenantOfName(name) === tenant && matches(withoutTenant(name))) names.add(withoutTenant(name));
+        if (matches(withoutTenant(name))) names.add(withoutTenant(name));
       }
     }
     return [...names];
@@ -164,7 +173,7 @@ export class SubscriberCounts {
 
   /** The number of names with subscribers on this replica. */
   localSize(kind: SubscriptionKind): number {
-    return this.#own.topics[kind].size;
+    return [...this.#own.tenants.values()].reduce((sum, { topics }) => sum + topics[kind].size, 0);
   }
 
   /** How many clients get a message on this channel. Patterns do not count when the steps of this second are used. */
@@ -173,8 +182,8 @@ export class SubscriberCounts {
     let sum = this.of("channel", channel);
     const tenant = tenantOfName(channel);
     this.#compareFor(tenant);
-    for (const { patterns } of this.#members()) {
-      for (const { count, matches } of patterns.get(tenant) ?? []) {
+    for (const { tenants } of this.#members()) {
+      for (const { count, matches } of tenants.get(tenant)?.topics.pattern.values() ?? []) {
         if (this.#account.steps < 0) return sum;
         this.#account.steps -= COMPARISON_STEPS;
         if (matches!(channel)) sum += count;
@@ -195,28 +204,29 @@ export class SubscriberCounts {
     }
     const { counts } = member;
     for (const [kind, name, count] of report.counts) {
-      const hasRoom = counts.bytes < this.#memberBytesMax() || counts.topics[kind].has(name);
+      // A tenant leaves as much room to the others as it takes.
+      const tenant = tenantOfName(name);
+      const reserved = tenant === 0 ? 0 : (counts.tenants.get(tenant)?.bytes ?? 0);
+      const hasRoom = counts.bytes + reserved < this.#memberBytesMax() || topicOf(counts, kind, name) !== undefined;
       if (hasRoom && withoutTenant(name).length <= nameBytesMax(kind)) this.#store(counts, kind, name, count);
     }
   }
 
   #store(member: MemberCounts, kind: SubscriptionKind, name: ByteString, count: number): void {
-    const [topics, tenant] = [member.topics[kind], tenantOfName(name)];
-    const [known, patterns] = [topics.get(name), member.patterns.get(tenant) ?? new Set<Topic>()];
-    if (known === undefined) {
-      if (count === 0) return;
-      // To compile a pattern is no comparison.
-      this.#account = { steps: 0 };
-      const topic = { count, matches: kind === "pattern" ? matcherOf(name, this.#budget) : undefined };
-      topics.set(name, topic);
-      if (kind === "pattern") member.patterns.set(tenant, patterns.add(topic));
-      member.bytes += bytesOfSubscription(kind, name);
-    } else if (count > 0) known.count = count;
-    else {
-      topics.delete(name);
-      if (patterns.delete(known) && patterns.size === 0) member.patterns.delete(tenant);
-      member.bytes -= bytesOfSubscription(kind, name);
-    }
+    const [known, tenant] = [topicOf(member, kind, name), tenantOfName(name)];
+    if (known !== undefined) known.count = count;
+    if ((known !== undefined) === count > 0) return;
+    const counts = member.tenants.get(tenant) ?? { topics: byKind(() => new ByteMap<Topic>()), bytes: 0 };
+    // To compile a pattern is no comparison.
+    this.#account = { steps: 0 };
+    if (count === 0) counts.topics[kind].delete(name);
+    else
+      counts.topics[kind].set(name, { count, matches: kind === "pattern" ? matcherOf(name, this.#budget) : undefined });
+    const bytes = (count === 0 ? -1 : 1) * bytesOfSubscription(kind, name);
+    counts.bytes += bytes;
+    member.bytes += bytes;
+    if (counts.bytes === 0) member.tenants.delete(tenant);
+    else member.tenants.set(tenant, counts);
   }
 
   #members(): readonly MemberCounts[] {
@@ -242,7 +252,7 @@ export class SubscriberCounts {
     for (const kind of KINDS) {
       for (const name of changed[kind]) {
         if (bytes > REPORT_BYTES) return report;
-        const count = this.#own.topics[kind].get(name)?.count ?? 0;
+        const count = topicOf(this.#own, kind, name)?.count ?? 0;
         changed[kind].delete(name);
         if (count > 0) reported[kind].add(name);
         else reported[kind].delete(name);

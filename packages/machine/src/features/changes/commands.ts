@@ -5,10 +5,9 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { ALL_KEYS, FIRST_KEY, NO_KEYS } from "../../base/command.ts";
 import { databaseOf, databasePrefix, isTenant, tenantOfName, withoutTenant } from "../../base/database-names.ts";
 import { errors, syntaxError } from "../../base/errors.ts";
-import type { KeyType } from "../../base/key-types.ts";
 import { array, bulk, integer, NULL, type Reply, replyBytes } from "../../base/reply.ts";
 import type { KeyEntry } from "../../keys/headers.ts";
-import type { CommandContext, CommandFamily, CommandTable, TableEntry } from "../../run/module.ts";
+import type { CommandContext, CommandFamily, TableEntry } from "../../run/module.ts";
 
 export const changeCommands: CommandFamily = {
   name: "changes",
@@ -88,8 +87,8 @@ export const changeCommands: CommandFamily = {
       ],
       run(context, args) {
         const { commands, keys, user } = context;
-        // Replicas run it without a user after each change of a waited key, and need no search for the readers.
-        const readers = user === "" ? undefined : readersIn(commands);
+        // Replicas run it without a user after each change of a waited key.
+        const readers = user === "" ? undefined : commands.readers;
         return array(
           args.map((key) => {
             const entry = keys.read(key);
@@ -117,7 +116,7 @@ export const changeCommands: CommandFamily = {
         { run: "CHANGES.VALUES a", reply: '1) 1) (integer) 2\n   2) "none"\n   3) (nil)' },
       ],
       run(context, args) {
-        const readers = readersIn(context.commands);
+        const readers = context.commands.readers;
         return array(
           args.map((key) => {
             const entry = context.keys.read(key);
@@ -167,14 +166,6 @@ function visibleChanges<Change extends { readonly key: ByteString }>(
 const COUNT_MAX = 10_000;
 const VALUE_BYTES_MAX = 1024 * 1024;
 const ELEMENTS_MAX = 10_000;
-
-/** The commands that read a whole value, by its type. */
-function readersIn(commands: CommandTable): ReadonlyMap<KeyType, TableEntry> {
-  const readers = new Map<KeyType, TableEntry>();
-  for (const command of commands.values())
-    if (command.readsWhole !== undefined) readers.set(command.readsWhole.type, command);
-  return readers;
-}
 
 function wholeValue(context: CommandContext, key: ByteString, entry: KeyEntry, reader: TableEntry | undefined): Reply {
   if (reader === undefined || entry.body.length > VALUE_BYTES_MAX) return NULL;

@@ -32,6 +32,8 @@ const OF_REPLICAS: ReadonlySet<string> = new Set([
 const WATCH_READ = "CHANGES.RANGE";
 
 const KEPT_BYTES_MAX = 1024;
+/** The state keeps the reply of a signed command without a session until the command expires, outside of all quotas. */
+const VALID_MS_MAX = 3_600_000;
 /** Deadlines have 48 bits. */
 const NOT_AFTER_MAX = 2 ** 47;
 
@@ -93,10 +95,10 @@ function isSigned(context: CommandContext, author: MemberNumber, command: Logged
  * A session applies each number once. Without one, the state keeps the reply: another member may have copied the command from the
  * block of the client's replica, and may have run it first.
  */
-function unlessUsed(context: CommandContext, { clientSignature, session }: LoggedCommand): Admission {
-  return (
-    (session === undefined ? new UsedSignatures(context).replyOf(byteString(clientSignature!)) : undefined) ?? "signed"
-  );
+function unlessUsed(context: CommandContext, { clientSignature, notAfter, session }: LoggedCommand): Admission {
+  if (session !== undefined) return "signed";
+  if (notAfter > context.time + VALID_MS_MAX) return errors.guardTooEarly.reply(VALID_MS_MAX);
+  return new UsedSignatures(context).replyOf(byteString(clientSignature!)) ?? "signed";
 }
 
 /** Call it after a signed command has run, also if it has failed. */

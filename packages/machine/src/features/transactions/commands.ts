@@ -88,7 +88,7 @@ export const transactionCommands: CommandFamily = {
       rules: { keys: ["read"] },
       keys: (words) => parse(words.slice(1), true).keyPositions.map((position) => position + 1),
       summary:
-        "Runs the commands after THEN if all conditions are true, otherwise those after ELSE. Returns 1 or 0, and the replies. If a command fails, the whole transaction is undone. VALUE compares bytes, not numbers.",
+        "Runs the commands after THEN if all conditions are true, otherwise those after ELSE. Returns 1 or 0, and the replies. If a command fails, the whole transaction is undone. VALUE compares bytes, not numbers, and needs the permission for GET.",
       syntax:
         "TXN [IF {VALUE key = | != | < | > value | REVISION key = | != | < | > revision | EXISTS key | MISSING key | FENCE key token} ...] [THEN words command [argument ...] ...] [ELSE words command [argument ...] ...]",
       examples: [
@@ -114,6 +114,7 @@ export const transactionCommands: CommandFamily = {
       run(context, args) {
         const { conditions, whenTrue, whenFalse } = parse(args);
         checkQueued(context, [...whenTrue, ...whenFalse]);
+        if (conditions.some(({ kind }) => kind === "value")) checkMayReadStrings(context);
         const holdAll = conditions.every((condition) => conditionHolds(context, condition));
         const replies = (holdAll ? whenTrue : whenFalse).map((words) => runOrAbort(context, words));
         return array([integer(holdAll ? 1 : 0), array(replies)]);
@@ -237,6 +238,12 @@ function readCondition(args: Arguments, at: number): { readonly condition: Condi
   if (name === "value") return { condition: { kind: name, key, operator, value: second }, words: 4 };
   const revision = rangedInteger(second, 0, 2 ** 48 - 1, errors.revisionRange);
   return { condition: { kind: name, key, operator, revision }, words: 4 };
+}
+
+/** Otherwise comparisons would reveal a value to a user that may run no command that reads it. */
+function checkMayReadStrings(context: CommandContext): void {
+  const reader = context.commands.readers.get("string");
+  if (reader !== undefined && !context.permits(reader)) throw errors.noPermission(reader.name.toLowerCase());
 }
 
 function conditionHolds(context: CommandContext, condition: Condition): boolean {

@@ -186,8 +186,16 @@ function changeUser(before: StoredUser, changes: readonly UserChange[], context:
   return user;
 }
 
-/** `@connection` also has commands that disconnect other clients, and that report the names of changed keys. */
-const FIRST_RULES = ["-@all", "+@connection", "+@transaction", "-@dangerous", "-client|tracking", "+acl|whoami"];
+/** `@connection` also has commands that disconnect other clients, and that report the names of changed keys. The conditions of `TXN` read keys. */
+const FIRST_RULES = [
+  "-@all",
+  "+@connection",
+  "+@transaction",
+  "-@dangerous",
+  "-client|tracking",
+  "-txn",
+  "+acl|whoami",
+];
 
 /** A new user cannot sign in. Its rules cover all keys and channels, and only the commands of a connection. */
 function newUser(name: ByteString, id: number): StoredUser {

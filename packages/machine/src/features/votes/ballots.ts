@@ -1,5 +1,5 @@
 // Counts a ballot, and decides the vote if the ballot settles it.
-
+import { NO_USER } from "../../accounts/usage.ts";
 import { word } from "../../base/arguments.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { shown } from "../../base/errors.ts";
@@ -8,7 +8,7 @@ import { decide } from "./decide.ts";
 import { pollErrors } from "./errors.ts";
 import { addTo, agreementKey } from "./layout.ts";
 import { checkVector } from "./median.ts";
-import { weightIn } from "./panels.ts";
+import { isSystemPanel, weightIn } from "./panels.ts";
 import { type Poll, readBallot, writeBallot, writePoll } from "./polls.ts";
 import { authenticate, hashOf } from "./signature.ts";
 
@@ -35,7 +35,8 @@ export function castBallot(
     throw pollErrors.secondBallot(voter);
   }
   checkOpen(context, poll);
-  writeBallot(context, poll.id, voter, { weight, signature, value });
+  const owner = isSystemPanel(poll.panel) ? NO_USER : context.owners.idOf(context.user);
+  writeBallot(context, owner, poll.id, voter, { weight, signature, value });
   const counted = { ...poll, cast: poll.cast + weight, support: supportAfter(context, poll, choice, weight) };
   const verdict = verdictOf(counted);
   if (verdict === undefined) {

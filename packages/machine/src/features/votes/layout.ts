@@ -1,13 +1,13 @@
-// The records of panels and votes. Their openers and creators own four kinds. The fifth one belongs to the tenant:
+// The records of panels and votes. The keys of the kinds `ENTRIES` and `DETAILS`:
+//
+//   w roster voter    weight of a voter, and the id of its user
+//   d id b voter      ballot
 //
 //   c name            counter
 //   r roster          number of the panels and votes that use a roster
-//   w roster voter    weight of a voter, and the id of its user
-//   d id b voter      ballot
 //   d id a value      weight of the ballots with a value
 //   d id q            the account that pays for a vote of a panel of the cluster
 //   d id r            result and failure
-
 import type { ByteString } from "../../base/byte-string.ts";
 import { Unpacker, u48, varint } from "../../base/packing.ts";
 import type { CommandContext, RecordKind } from "../../run/module.ts";
@@ -20,6 +20,11 @@ export const PANELS: RecordKind = owned("votes.panel");
 export const POLLS: RecordKind = owned("votes.poll");
 export const MOTIONS: RecordKind = owned("votes.motion");
 export const OPEN_POLLS: RecordKind = owned("votes.open");
+/** The user that has written an entry owns it. The votes of other users may still need it after that user is dropped. */
+export const ENTRIES: RecordKind = {
+  ...owned("votes.entry"),
+  discard: (context, key) => context.records(ENTRIES).put(key, context.records(ENTRIES).get(key)!),
+};
 export const DETAILS: RecordKind = { name: "votes", isForTenants: true };
 
 export const rosterKey = (roster: number): ByteString => `r${u48(roster)}`;

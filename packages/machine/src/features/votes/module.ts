@@ -2,15 +2,21 @@
 
 import type { Module } from "../../run/module.ts";
 import { voteEnds } from "./decide.ts";
-import { MOTIONS, OPEN_POLLS, PANELS, POLLS } from "./layout.ts";
+import { ENTRIES, MOTIONS, OPEN_POLLS, PANELS, POLLS } from "./layout.ts";
 import { panelCommands } from "./panel-commands.ts";
-import { releasePanel } from "./panels.ts";
+import { existingPanel, removePanel } from "./panels.ts";
 import { pollCommands } from "./poll-commands.ts";
 
 export const votesModule: Module = {
   name: "votes",
   families: [pollCommands, panelCommands],
-  records: [{ ...PANELS, discard: releasePanel }, POLLS, MOTIONS, OPEN_POLLS],
+  records: [
+    { ...PANELS, discard: (context, name) => removePanel(context, existingPanel(context, name)) },
+    POLLS,
+    MOTIONS,
+    OPEN_POLLS,
+    ENTRIES,
+  ],
   deadlines: [voteEnds],
   belongingsOf: (context, user) => (context.records(PANELS).usageOf(user).count > 0 ? "panels" : undefined),
 };

@@ -11,7 +11,7 @@ import type { Threshold } from "./threshold.ts";
 export function foundOperators(context: CommandContext, keys: readonly string[], threshold: Threshold): void {
   const voters = keys.map((key) => ({ name: `key:${key}`, weight: 1 }));
   const grant = { threshold, openers: [{ name: ANY_OPENER, id: NO_USER }], rules: ["-@all", "+@panel"] };
-  const roster = createRoster(context, voters);
+  const roster = createRoster(context, voters, NO_USER);
   writePanel(context, { name: OPERATORS_PANEL, owner: context.owners.of(""), self: threshold, grant, ...roster });
 }
 

@@ -2,6 +2,7 @@
 
 import { NOTHING, RULE_STEPS, withRule } from "../../access/rules.ts";
 import { USER_NAME } from "../../access/users.ts";
+import { NO_USER } from "../../accounts/usage.ts";
 import { afterArgument, integerArgument, LISTED_MAX, word } from "../../base/arguments.ts";
 import { ByteSet } from "../../base/byte-map.ts";
 import type { ByteString } from "../../base/byte-string.ts";
@@ -65,7 +66,7 @@ function setPanel(context: CommandContext, [name = "", ...args]: Arguments): num
     owner: before?.owner ?? context.owners.of(user),
     self: hasSelf ? thresholdArgument(args[1]!) : before?.self,
     grant: before?.grant,
-    ...createRoster(context, voters.map(voterArgument)),
+    ...createRoster(context, voters.map(voterArgument), isSystemPanel(name) ? NO_USER : context.owners.idOf(user)),
   });
 }
 

@@ -6,6 +6,7 @@
 import { fromHex, isWeakKey } from "@quorate/core";
 import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
 import { USER_NAME } from "../../access/users.ts";
+import type { OwnerId } from "../../accounts/usage.ts";
 import { NO_USER } from "../../accounts/usage.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { errors, shown } from "../../base/errors.ts";
@@ -13,7 +14,7 @@ import { endOf } from "../../base/layout.ts";
 import { packList, sized, Unpacker, varint } from "../../base/packing.ts";
 import type { CommandContext } from "../../run/module.ts";
 import { pollErrors } from "./errors.ts";
-import { addTo, counterKey, DETAILS, numberIn, PANELS, rosterKey, votersPrefix } from "./layout.ts";
+import { addTo, counterKey, ENTRIES, numberIn, PANELS, rosterKey, votersPrefix } from "./layout.ts";
 import { type Threshold, weightOf } from "./threshold.ts";
 
 export const VOTERS_MAX = 1024;
@@ -102,14 +103,7 @@ export function removePanel(context: CommandContext, { name, roster }: Panel): v
   releaseRoster(context, roster);
 }
 
-/** For a panel of a dropped user. No administrator may remove one that changes only by its own vote, so it stays without an owner. */
-export function releasePanel(context: CommandContext, name: ByteString): void {
-  const panel = existingPanel(context, name);
-  if (requiredWeight(panel) === 0) removePanel(context, panel);
-  else context.records(PANELS).put(name, packPanel({ ...panel, owner: context.owners.of("") }));
-}
-
-export function createRoster(context: CommandContext, voters: readonly Voter[]): Roster {
+export function createRoster(context: CommandContext, voters: readonly Voter[], owner: OwnerId): Roster {
   if (voters.length === 0 || voters.length > VOTERS_MAX) throw pollErrors.voterCount(VOTERS_MAX);
   const roster = addTo(context, counterKey("roster"), 1);
   let total = 0;
@@ -118,7 +112,9 @@ export function createRoster(context: CommandContext, voters: readonly Voter[]):
     if (!USER_NAME.test(name) && isWeakKey(fromHex(name.slice("key:".length)))) throw errors.weakKey();
     if (!Number.isInteger(weight) || weight < 1 || weight > WEIGHT_MAX) throw pollErrors.voterWeight(WEIGHT_MAX);
     if (weightIn(context, roster, name) > 0) throw pollErrors.voterTwice(name);
-    context.records(DETAILS).put(votersPrefix(roster) + name, varint(weight) + varint(context.owners.idOf(name)));
+    context
+      .records(ENTRIES)
+      .put(votersPrefix(roster) + name, varint(weight) + varint(context.owners.idOf(name)), owner);
     total += weight;
   }
   return { roster, voters: voters.length, total };
@@ -129,11 +125,11 @@ export function holdRoster(context: CommandContext, roster: number): void {
 }
 
 export function releaseRoster(context: CommandContext, roster: number): void {
-  if (addTo(context, rosterKey(roster), -1) === 0) context.records(DETAILS).drop(votersPrefix(roster));
+  if (addTo(context, rosterKey(roster), -1) === 0) context.records(ENTRIES).drop(votersPrefix(roster));
 }
 
 export function voterIn(context: CommandContext, roster: number, name: ByteString): (Voter & Listed) | undefined {
-  const record = context.records(DETAILS).get(votersPrefix(roster) + name);
+  const record = context.records(ENTRIES).get(votersPrefix(roster) + name);
   if (record === undefined) return undefined;
   const from = new Unpacker(record);
   return { name, weight: from.varint(), id: from.varint() };
@@ -147,7 +143,7 @@ export const weightIn = (context: CommandContext, roster: number, voter: ByteStr
 export function votersOf(context: CommandContext, roster: number): readonly Voter[] {
   const prefix = votersPrefix(roster);
   return context
-    .records(DETAILS)
+    .records(ENTRIES)
     .range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX })
     .map(([key, record]) => ({ name: key.slice(prefix.length), weight: numberIn(record) }));
 }

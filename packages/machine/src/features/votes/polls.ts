@@ -21,6 +21,7 @@ import {
   counterKey,
   DETAILS,
   detailsPrefix,
+  ENTRIES,
   MOTIONS,
   numberIn,
   OPEN_POLLS,
@@ -88,7 +89,7 @@ export const changeName = (id: number | string): ByteString => `vote:${id}`;
 
 export const nextPollId = (context: CommandContext): number => addTo(context, counterKey("id"), 1);
 
-/** A Byzantine member can fill the quotas of every user, and must not stop the vote that removes it. */
+/** A Byzantine member can fill the quotas of every user, and an administrator can drop one. Neither may stop a vote of the operators. */
 const payerOf = ({ opener, panel }: Poll): OwnerId => (isSystemPanel(panel) ? NO_USER : opener.id);
 
 /** `digest` is the hash of the terms that signatures cover. */
@@ -122,6 +123,7 @@ export function removePoll(context: CommandContext, poll: Poll): void {
   context.records(POLLS).delete(u48(poll.id));
   context.records(MOTIONS).delete(u48(poll.id));
   context.records(DETAILS).drop(detailsPrefix(poll.id));
+  context.records(ENTRIES).drop(ballotsPrefix(poll.id));
   releaseRoster(context, poll.roster);
   const account = context.records(DETAILS).get(accountKey(poll.id));
   if (account !== undefined) addTo(context, account, -1);
@@ -139,11 +141,11 @@ export function discardPoll(context: CommandContext, poll: Poll): void {
 /** The kind of the deadline of a vote. */
 export const VOTE_END = "votes.end";
 
-const setDeadline = (context: CommandContext, { id, opener }: Poll, at: Millis): void =>
-  context.records(POLLS).setDeadline(VOTE_END, u48(id), at, opener.id);
+const setDeadline = (context: CommandContext, poll: Poll, at: Millis): void =>
+  context.records(POLLS).setDeadline(VOTE_END, u48(poll.id), at, payerOf(poll));
 
-const clearDeadline = (context: CommandContext, { id, opener }: Poll, at: Millis): void =>
-  context.records(POLLS).clearDeadline(VOTE_END, u48(id), at, opener.id);
+const clearDeadline = (context: CommandContext, poll: Poll, at: Millis): void =>
+  context.records(POLLS).clearDeadline(VOTE_END, u48(poll.id), at, payerOf(poll));
 
 export function writePoll(context: CommandContext, poll: Poll): void {
   const tally = varint(STATES.indexOf(poll.state)) + varint(poll.cast) + varint(poll.support);
@@ -221,21 +223,22 @@ const packCommands = (commands: readonly Arguments[]): ByteString =>
 
 export function writeBallot(
   context: CommandContext,
+  owner: OwnerId,
   id: number,
   voter: ByteString,
   { weight, signature, value }: Ballot,
 ): void {
-  context.records(DETAILS).put(ballotsPrefix(id) + voter, varint(weight) + sized(signature) + value);
+  context.records(ENTRIES).put(ballotsPrefix(id) + voter, varint(weight) + sized(signature) + value, owner);
 }
 
 export function readBallot(context: CommandContext, id: number, voter: ByteString): Ballot | undefined {
-  const record = context.records(DETAILS).get(ballotsPrefix(id) + voter);
+  const record = context.records(ENTRIES).get(ballotsPrefix(id) + voter);
   return record === undefined ? undefined : unpackBallot(record);
 }
 
 export function readBallots(context: CommandContext, id: number): readonly Ballot[] {
   const prefix = ballotsPrefix(id);
-  const page = context.records(DETAILS).range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX });
+  const page = context.records(ENTRIES).range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX });
   return page.map(([, record]) => unpackBallot(record));
 }
 

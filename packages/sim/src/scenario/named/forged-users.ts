@@ -1,5 +1,6 @@
 // A guarded cluster with a Byzantine member that sees every command. Each user appends numbers to a list of its own. At the end, a list
 // may contain only numbers that its user has sent, each once, and must contain those that were acknowledged.
+
 import { type Command, encodeCommand, type MemberNumber, toHex, userCommandStatement } from "@quorate/core";
 import { databasePrefix, type Reply } from "@quorate/machine";
 import { machineWorkload } from "../../machine/machine-workload.ts";
@@ -7,6 +8,7 @@ import { listOf, type Words, wordsOf } from "../../machine/words.ts";
 import type { Rng } from "../../rng.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD, type Workload } from "../../workload/workload.ts";
+import { WALL_EPOCH_MS } from "../../world/clock.ts";
 import { CLUSTER, toyKey, toyKeys } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario, type Violation } from "../scenario.ts";
 import { expectNote, expectThat } from "./expect.ts";
@@ -33,7 +35,7 @@ const guarded: Workload = {
 
 const commandOf = (user: string, words: Words): Command => ({
   words: wordsOf(words),
-  notAfter: 2 ** 46,
+  notAfter: WALL_EPOCH_MS + 3_000_000,
   session: undefined,
   user,
   clientSignature: undefined,
