@@ -21,7 +21,8 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 const SPACE = /[ \t\v\f]+/y;
 const NAME = /[A-Za-z_][A-Za-z0-9_]*/y;
-const NUMBER = /(?:\d|\.\d)(?:[eE][-+]|[A-Za-z0-9_.])*/y;
+const NUMBER_START = /\.?\d/y;
+const NUMBER_PART = /[A-Za-z0-9_.]*/y;
 const LONG_OPEN = /\[(=*)\[/y;
 
 export class Lexer {
@@ -69,7 +70,7 @@ export class Lexer {
       this.text = name;
       return;
     }
-    const digits = this.#match(NUMBER);
+    const digits = this.#readNumeral();
     if (digits !== undefined) {
       const value = /^(?:0[xX][0-9a-fA-F]+|[\d.]+(?:[eE][-+]?\d+)?)$/.test(digits) ? parseNumber(digits) : undefined;
       if (value === undefined) throw this.error("malformed number", digits);
@@ -116,6 +117,14 @@ export class Lexer {
     const found = pattern.exec(this.#source)?.[0];
     if (found !== undefined) this.#at += found.length;
     return found;
+  }
+
+  /** In a loop, because a regular expression that repeats a group uses the stack for each character. */
+  #readNumeral(): string | undefined {
+    const [source, start] = [this.#source, this.#at];
+    if (this.#match(NUMBER_START) === undefined) return undefined;
+    while (/[eE]/.test(this.#match(NUMBER_PART)!.slice(-1)) && /[-+]/.test(source[this.#at] ?? "")) this.#at++;
+    return source.slice(start, this.#at);
   }
 
   #skipSpace(): void {

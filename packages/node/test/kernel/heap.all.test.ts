@@ -1,9 +1,12 @@
-// No input needs more memory than the limits of the machine allow.
+// No input needs more heap or stack than the limits of the machine allow.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
+import { DEFAULT_CONFIG } from "@quorate/machine";
 import { atEnd, SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
+import { EXAMPLES, userOf } from "./examples.ts";
+import { World } from "./world.ts";
 
 /** The loaded code takes 48 MB, and V8 needs room to collect. The rest is a sixteenth of the 512 MB that the docs promise. */
 const HEAP_MB = 96;
@@ -22,3 +25,26 @@ it("the worst inputs of all families and kinds fit into a fixed heap", async () 
   await once(child, "close");
   expect(inputs.trimEnd().split("\n").at(-1), errors.slice(0, 2000)).toBe("finished");
 }, 1_200_000);
+
+// The stack does not shrink with the limits, so these words have their full size.
+it("no word of the largest size exhausts the stack", () => {
+  const { valueBytesMax } = DEFAULT_CONFIG;
+  const ways = [(word: string) => word.padEnd(valueBytesMax, "x"), (word: string) => word.padEnd(valueBytesMax, word)];
+  const seen = new Set<string>();
+  for (const example of EXAMPLES) {
+    const last = example.lines.at(-1)!;
+    for (const [at, word] of last.entries()) {
+      const place = `${last[0]} ${/^[A-Z]+$/.test(last[1] ?? "") ? last[1] : ""} ${at}`;
+      if (/^(-?\d*|[A-Z._]+)$/.test(word) || seen.has(place)) continue;
+      seen.add(place);
+      for (const lengthen of ways) {
+        const world = new World();
+        world.all(userOf(example), example.lines.slice(0, -1));
+        expect(
+          () => world.all(userOf(example), [last.with(at, lengthen(word))]),
+          `${last.join(" ")}: ${word}`,
+        ).not.toThrow();
+      }
+    }
+  }
+}, 600_000);

@@ -101,3 +101,10 @@ redis.register_function('count', function() calls = calls + 1 return calls end)`
     expect(driver.cli(`SCRIPT EXISTS ${sha1(read)}`)).toBe("1) (integer) 0");
   });
 });
+
+it.each(["1", "1e+"])("SCRIPT LOAD refuses a numeral of 8 MiB that repeats %s and ends with a letter", (part) => {
+  const source = `${"return ".padEnd(8 * 1024 * 1024 - 1, part)}x`;
+  expect(new Driver().run("SCRIPT", "LOAD", source)).toMatchObject({
+    text: expect.stringContaining("malformed number"),
+  });
+});
