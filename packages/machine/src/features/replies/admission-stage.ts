@@ -6,7 +6,8 @@ import { admit, recordUse } from "./admission.ts";
 
 export const admission: Stage<Runner> = (work, context, next) => {
   const { command, logged } = work;
-  if (logged === undefined || !(context.isByzantine || logged.command.clientSignature !== undefined)) return next(work);
+  if (logged === undefined || !(context.members.isByzantine || logged.command.clientSignature !== undefined))
+    return next(work);
   // A command that came in parts is never one that replicas write for themselves.
   const isDirect = work.grant === "share" && command!.stated === 0;
   const verdict = admit(context, work.author, logged.command, isDirect ? command!.entry : undefined);
