@@ -2,8 +2,7 @@
 
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
-import type { Arguments, KnownCommand, KnownCommands } from "../base/command.ts";
-import { type KeyAccess, keysOf } from "../base/command.ts";
+import { type Arguments, type KeyAccess, type KnownCommand, type KnownCommands, keysOf } from "../base/command.ts";
 import { errors } from "../base/errors.ts";
 import { endsWithStar, globOf } from "../base/glob.ts";
 import type { ErrorReply } from "../base/reply.ts";

@@ -12,8 +12,7 @@ import type { Entry, StoreReader } from "../store/store.ts";
 import type { Budget } from "./budget.ts";
 import type { Deadline, Deadlines } from "./deadlines.ts";
 import type { Meta } from "./meta.ts";
-import type { OwnerId, RecordUsage } from "./usage.ts";
-import { NO_USER, packPayer, type UsageTable, unpackPayer } from "./usage.ts";
+import { NO_USER, type OwnerId, packPayer, type RecordUsage, type UsageTable, unpackPayer } from "./usage.ts";
 
 export interface RecordsName {
   /** `MODULE` or `MODULE.WORD`. It is stored with each record. */

@@ -1,7 +1,6 @@
 // The errors of a guarded cluster, and of the keys and bindings of users.
 
-import type { DeclaredErrors } from "./command-error.ts";
-import { declareErrors } from "./command-error.ts";
+import { type DeclaredErrors, declareErrors } from "./command-error.ts";
 
 const WORDS = {
   guardNoUser:

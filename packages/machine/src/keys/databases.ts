@@ -2,8 +2,7 @@
 
 import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
-import type { Database } from "../base/database-names.ts";
-import { databaseFields, newDatabase } from "../base/database-names.ts";
+import { type Database, databaseFields, newDatabase } from "../base/database-names.ts";
 import type { ChangeLog } from "./change-log.ts";
 import type { Headers } from "./headers.ts";
 import type { Keyspace } from "./keyspace.ts";

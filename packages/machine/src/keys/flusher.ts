@@ -1,8 +1,7 @@
 // Writes the changes of commits to the store, and adds them to the digests.
 
 import type { CommitIndex } from "@quorate/core";
-import type { Meta } from "../accounts/meta.ts";
-import { packMeta } from "../accounts/meta.ts";
+import { type Meta, packMeta } from "../accounts/meta.ts";
 import { HEADER, META_KEY } from "../base/layout.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Digests } from "../store/digests.ts";

@@ -1,8 +1,7 @@
 // Savepoints cover all that work can change, so failed work is undone completely.
 
 import type { Deadlines } from "../accounts/deadlines.ts";
-import type { Meta } from "../accounts/meta.ts";
-import { copyMeta } from "../accounts/meta.ts";
+import { copyMeta, type Meta } from "../accounts/meta.ts";
 import type { Message } from "../base/command.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
 import type { ChangeLog } from "./change-log.ts";

@@ -1,7 +1,6 @@
 // Removes what a dropped user or a removed tenant has left: first its deadlines, whose keys have one prefix, and then its records.
 
-import type { Deadline } from "../accounts/deadlines.ts";
-import { deadlineOf, deadlinesPrefix } from "../accounts/deadlines.ts";
+import { type Deadline, deadlineOf, deadlinesPrefix } from "../accounts/deadlines.ts";
 import { tenantRecords } from "../accounts/records.ts";
 import { NO_USER } from "../accounts/usage.ts";
 import type { ByteString } from "../base/byte-string.ts";

@@ -4,8 +4,15 @@ import { invariant, type Level } from "@quorate/core";
 import type { Projection } from "../accounts/meta.ts";
 import { type Arguments, NESTING_MAX } from "../base/command.ts";
 import { deriveCategories } from "./categories.ts";
-import type { CommandTable, RecordKind, RegisteredDeadline, TableEntry } from "./module.ts";
-import { type CommandDefinition, MODULE_NAME, type Module } from "./module.ts";
+import {
+  type CommandDefinition,
+  type CommandTable,
+  MODULE_NAME,
+  type Module,
+  type RecordKind,
+  type RegisteredDeadline,
+  type TableEntry,
+} from "./module.ts";
 
 /** The commands of the services' modules and of the built-in ones, at a feature level. */
 export function tableOf(ofServices: readonly Module[], builtIn: readonly Module[], level: Level): CommandTable {

@@ -64,6 +64,18 @@ describe("a cluster of quorate init --secure", () => {
     await old.admin("USER.SET", "web", "TOKEN", "w".repeat(32), "+@read");
     const file = join(old.root, "backup");
     expect((await run("backup", file, ...old.remote, "--token", old.token)).code).toBe(0);
+    const four = [1, 2, 3, 4].map((at) => `r${at}=127.0.0.1:${at}`).join(",");
+    const guarded = await run(
+      "restore",
+      file,
+      "--byzantine",
+      "1",
+      "--members",
+      four,
+      "--dir",
+      join(old.root, "guarded"),
+    );
+    expect(guarded).toMatchObject({ code: 2, stderr: expect.stringContaining("add --secure") });
     const { remote, token } = await startSecure(["x"], ["restore", file]);
     const codeOf = async (secret: string) => (await run("call", ...remote, "--token", secret, "DBSIZE")).code;
     expect([await codeOf(token), await codeOf("w".repeat(32)), await codeOf(old.token)]).toEqual([0, 0, 6]);

@@ -29,8 +29,14 @@ import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { type DeclaredErrors, declareErrors } from "../../base/command-error.ts";
 import { shown, syntaxError } from "../../base/errors.ts";
 import { array, bulk, bulkOrNull, integer, OK, type Reply, simple } from "../../base/reply.ts";
-import type { Cluster, DeathReport, Invitation, Learner, Roster } from "../../cluster/members.ts";
-import { presentObservers } from "../../cluster/members.ts";
+import {
+  type Cluster,
+  type DeathReport,
+  type Invitation,
+  type Learner,
+  presentObservers,
+  type Roster,
+} from "../../cluster/members.ts";
 import type { CommandContext, CommandFamily } from "../../run/module.ts";
 import { checkMayEnterByzantineMode } from "../users/trust.ts";
 import { isApprovedBy } from "../votes/authority.ts";

@@ -4,8 +4,7 @@ import { type MemberNumber, OBSERVERS_MAX, type Observer } from "@quorate/core";
 import type { ByteString } from "../../base/byte-string.ts";
 import { type DeclaredErrors, declareErrors } from "../../base/command-error.ts";
 import { shown } from "../../base/errors.ts";
-import type { Roster } from "../../cluster/members.ts";
-import { presentObservers } from "../../cluster/members.ts";
+import { presentObservers, type Roster } from "../../cluster/members.ts";
 import type { CommandContext } from "../../run/module.ts";
 
 const WORDS = {

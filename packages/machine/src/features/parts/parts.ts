@@ -5,8 +5,7 @@
 
 import type { Deadline } from "../../accounts/deadlines.ts";
 import type { OwnerId } from "../../accounts/usage.ts";
-import type { ByteString } from "../../base/byte-string.ts";
-import { afterPrefix } from "../../base/byte-string.ts";
+import { afterPrefix, type ByteString } from "../../base/byte-string.ts";
 import { readU48, sized, u48 } from "../../base/packing.ts";
 import type { CommandContext, DeadlineKind, RecordKind } from "../../run/module.ts";
 import type { Entry } from "../../store/store.ts";

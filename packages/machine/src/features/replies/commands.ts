@@ -10,8 +10,7 @@ import { errors, syntaxError } from "../../base/errors.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
 import type { CommandContext, CommandFamily } from "../../run/module.ts";
 import { onceCommand } from "./once.ts";
-import type { Session, SessionOutcome } from "./sessions.ts";
-import { SESSIONS, Sessions } from "./sessions.ts";
+import { SESSIONS, type Session, type SessionOutcome, Sessions } from "./sessions.ts";
 
 /** The session, if the user may use it. */
 function ownSession(context: CommandContext, id: ByteString): Session {

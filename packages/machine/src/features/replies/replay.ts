@@ -10,8 +10,7 @@ import { POSTPONEMENT } from "../../run/pipeline.ts";
 import type { Runner } from "../../run/runner.ts";
 import { SHORT_REPLY_BYTES } from "../../run/stages/reply-room.ts";
 import { refusal, type Stage, type Work } from "../../run/work.ts";
-import type { Session } from "./sessions.ts";
-import { Sessions } from "./sessions.ts";
+import { type Session, Sessions } from "./sessions.ts";
 
 export const replay: Stage<Runner> = (work, context, next) => {
   if (work.logged === undefined) return next(work);

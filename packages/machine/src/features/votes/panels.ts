@@ -6,8 +6,7 @@
 import { fromHex, isWeakKey } from "@quorate/core";
 import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
 import { USER_NAME } from "../../access/users.ts";
-import type { OwnerId } from "../../accounts/usage.ts";
-import { NO_USER } from "../../accounts/usage.ts";
+import { NO_USER, type OwnerId } from "../../accounts/usage.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { errors, shown } from "../../base/errors.ts";
 import { endOf } from "../../base/layout.ts";

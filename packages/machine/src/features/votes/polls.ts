@@ -4,8 +4,7 @@
 
 import { invariant, type Millis } from "@quorate/core";
 import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
-import type { OwnerId } from "../../accounts/usage.ts";
-import { NO_USER } from "../../accounts/usage.ts";
+import { NO_USER, type OwnerId } from "../../accounts/usage.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import type { Arguments } from "../../base/command.ts";
 import { tenantPrefix } from "../../base/database-names.ts";

@@ -1,5 +1,4 @@
 // The commands of feeds.
-import type { LocatedProjection } from "@quorate/machine";
 import {
   type Arguments,
   array,
@@ -9,6 +8,7 @@ import {
   type CommandFamily,
   integer,
   type KeyAccess,
+  type LocatedProjection,
   NO_KEYS,
   OK,
   type Projection,
