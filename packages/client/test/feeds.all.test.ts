@@ -108,7 +108,7 @@ it("a read ends with STOPPED at an entry that a client has added, and explain re
   await expect.poll(explain).not.toContain("feed-stopped");
 });
 
-it("a read-only user reads the mark STOP and then gets STOPPED when the owner of the feed is dropped", async () => {
+it("a read-only user reads the mark STOP and then gets STOPPED when the owner of the feed is disabled", async () => {
   const own = await startCluster({ replicas: 1, http: {} });
   const tokenOf = (name: string): string => name.padEnd(32, "-");
   const as = (name: string) => {
@@ -123,7 +123,7 @@ it("a read-only user reads the mark STOP and then gets STOPPED when the owner of
   await root.command("USER.SET", "owner", "TOKEN", tokenOf("owner"), "+@all");
   await root.command("USER.SET", "reader", "TOKEN", tokenOf("reader"), "+@read");
   await feedsOf(as("owner")).create("owned", { prefix: "a" });
-  await root.command("USER.DROP", "owner");
+  await root.command("USER.SET", "owner", "OFF");
   await root.set("a", "1");
   const feeds = feedsOf(as("reader"));
   const page = await feeds.read("owned");
@@ -141,7 +141,7 @@ it("a read-only user reads the mark STOP and then gets STOPPED when the owner of
   await root.command("STEPS.SET", 20_000);
   await root.command("TENANT.SET", "shop", "STEPS", 10);
   await web.command("RENAME", "large", "a");
-  await root.command("USER.DROP", "ann");
+  await root.command("USER.SET", "ann", "OFF");
   await root.command("TENANT.SET", "shop", "STEPS", 0);
   await web.set("a", "1");
   await expect(feedsOf(web).read("owned", { after })).rejects.toThrow("has stopped (permission)");
