@@ -114,8 +114,12 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     name: "follower-without-proof",
     about: "a follower takes the word of its source",
     scenario: named("false-state-for-follower"),
-    sabotage: () => replace(TargetSearch.prototype, "isHonest", () => true),
-    report: /the logs differ/,
+    sabotage() {
+      replace(TargetSearch.prototype, "isHonest", () => true);
+      // Otherwise the search asks again for more signers, which also rejects a lone source.
+      replace(TargetSearch.prototype, "hasHonestOffers", false);
+    },
+    report: /which no honest member has pinned/,
   },
   {
     name: "state-kept-without-proof",
