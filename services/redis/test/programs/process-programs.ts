@@ -98,13 +98,16 @@ const processProgram = ({ client, concurrency, name, output, worker }: Sources):
 /** Runs a worker until the end of the test. Some workers end when they lose their connection. */
 function supervise(command: readonly string[], env: NodeJS.ProcessEnv): void {
   let isEnding = false;
+  let restart: NodeJS.Timeout | undefined;
   atEnd(() => {
     isEnding = true;
+    // The clean-up of each worker runs before this one, and the end of a worker sets the timer.
+    clearTimeout(restart);
   });
   const start = (): void => {
     const child = startProcess(command, { cwd: SOURCES, env });
     child.once("exit", () => {
-      if (!isEnding) setTimeout(start, 500);
+      if (!isEnding) restart = setTimeout(start, 500);
     });
   };
   start();
