@@ -12,8 +12,12 @@ export const WORD_MAX: bigint = 2n ** 256n - 1n;
 const ADDRESS_MAX = 2n ** 160n - 1n;
 const UINT64_MAX = 2n ** 64n - 1n;
 
+/** Node.js converts natively, and its result is one flat string. Browsers have no such function. */
+const hexSlice = (globalThis as { Buffer?: { prototype: { hexSlice?(this: Uint8Array): string } } }).Buffer?.prototype
+  .hexSlice;
+
 export const keccak = (bytes: Uint8Array): Uint8Array => keccak_256(bytes);
-export const toHex = (bytes: Uint8Array): Hex => `0x${bytesToHex(bytes)}`;
+export const toHex = (bytes: Uint8Array): Hex => `0x${hexSlice?.call(bytes) ?? bytesToHex(bytes)}`;
 export const fromHex = (hex: string): Uint8Array => hexToBytes(hex.slice(2));
 export const toAddress = (word: bigint): Address => `0x${(word & ADDRESS_MAX).toString(16).padStart(40, "0")}`;
 export const wordsIn = (bytes: number): number => Math.ceil(bytes / 32);
@@ -22,7 +26,10 @@ export const bitLength = (value: bigint): number => (value === 0n ? 0 : value.to
 
 /** Big-endian. */
 export function toBigInt(bytes: Uint8Array): bigint {
-  return bytes.length === 0 ? 0n : BigInt(toHex(bytes));
+  if (bytes.length > 6) return BigInt(toHex(bytes));
+  let value = 0;
+  for (let at = 0; at < bytes.length; at++) value = 256 * value + bytes[at]!;
+  return BigInt(value);
 }
 
 /** Big-endian. The value must fit. */

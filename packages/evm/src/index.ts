@@ -30,6 +30,7 @@ export type {
   Status,
   WorldState,
 } from "./host.ts";
+export { rlpView } from "./rlp.ts";
 export { type RecoverKey, recoverKey, unlessRefused } from "./signature.ts";
 export { encodeTransaction, Signer } from "./signer.ts";
 export { decodeTransaction, type SignedTransaction, senderOf, type Transaction, typed } from "./transaction.ts";

@@ -1,6 +1,5 @@
 // Recovers the address that made a secp256k1 signature.
 import { secp256k1 } from "@noble/curves/secp256k1.js";
-import { concatBytes } from "@noble/hashes/utils.js";
 import { type Address, fromBigInt, keccak, toHex } from "./bytes.ts";
 
 /**
@@ -16,6 +15,7 @@ export interface Signature {
 }
 
 const ORDER = secp256k1.Point.Fn.ORDER;
+const HALF_ORDER = ORDER / 2n;
 
 /** In JavaScript. A native library is about 30 times as fast. */
 export const recoverKey: RecoverKey = (hash, signature, parity) =>
@@ -39,11 +39,11 @@ export function recoverAddress(
   recover: RecoverKey,
 ): Address | undefined {
   if ((parity !== 0 && parity !== 1) || r === 0n || r >= ORDER || s === 0n || s >= ORDER) return undefined;
-  const key = recover(hash, concatBytes(fromBigInt(r), fromBigInt(s)), parity);
-  return key === undefined ? undefined : toHex(keccak(key.subarray(1)).subarray(12));
+  const key = recover(hash, fromBigInt((r << 256n) | s, 64), parity);
+  return key === undefined ? undefined : `0x${toHex(keccak(key.subarray(1))).slice(-40)}`;
 }
 
 /** As `recoverAddress`, but s must be low (EIP-2). Otherwise a third party could change the hash of a transaction. */
 export function recoverSigner(hash: Uint8Array, signature: Signature, recover: RecoverKey): Address | undefined {
-  return signature.s > ORDER / 2n ? undefined : recoverAddress(hash, signature, recover);
+  return signature.s > HALF_ORDER ? undefined : recoverAddress(hash, signature, recover);
 }

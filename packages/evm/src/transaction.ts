@@ -1,7 +1,8 @@
 // Signed transactions of the types 0, 1, 2 and 4. Each transaction has exactly one accepted encoding.
 import { type NestedUint8Array, RLP } from "@ethereumjs/rlp";
 import { concatBytes } from "@noble/hashes/utils.js";
-import { type Address, keccak, NO_BYTES, toBigInt, toHex } from "./bytes.ts";
+import { type Address, fromHex, NO_BYTES, toBigInt, toHex } from "./bytes.ts";
+import { hashRlp } from "./rlp.ts";
 import { type RecoverKey, recoverSigner, type Signature, unlessRefused } from "./signature.ts";
 
 export interface Access {
@@ -61,12 +62,12 @@ export function decodeTransaction(raw: Uint8Array): SignedTransaction | DecodeFa
 export function senderOf(transaction: SignedTransaction, recover: RecoverKey): Address | undefined {
   const { type, chainId, signed, signature } = transaction;
   const replayGuard = type === 0 && chainId !== undefined ? [chainId, 0, 0] : [];
-  return recoverSigner(keccak(typed(type, RLP.encode([...signed, ...replayGuard]))), signature, recover);
+  return recoverSigner(hashRlp([...signed, ...replayGuard], type), signature, recover);
 }
 
 export function authorityOf(authorization: Authorization, recover: RecoverKey): Address | undefined {
   const { chainId, address, nonce } = authorization;
-  const hash = keccak(typed(AUTHORIZATION_PREFIX, RLP.encode([chainId, address, nonce])));
+  const hash = hashRlp([chainId, fromHex(address), nonce], AUTHORIZATION_PREFIX);
   return recoverSigner(hash, authorization, recover);
 }
 

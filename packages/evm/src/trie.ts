@@ -1,32 +1,33 @@
 // The root hash of a Merkle Patricia trie, and the path to one of its values. The trie itself is not kept.
-import { type Input, RLP } from "@ethereumjs/rlp";
+import { RLP } from "@ethereumjs/rlp";
 import { fromHex, keccak, NO_BYTES, toHex } from "./bytes.ts";
+import { encodeRlp, hashRlp, type RlpItem, rlpView } from "./rlp.ts";
+
+/** A string has one byte in each character. */
+type Value = Uint8Array | string;
 
 /** The key is in hexadecimal digits, without a prefix. */
-type Leaf = readonly [key: string, value: Uint8Array];
+type Leaf = readonly [key: string, value: Value];
 
 /** Keys must differ, and values must not be empty. The depth of the recursion is at most twice the length of a key. */
 export function trieRoot(entries: readonly (readonly [key: Uint8Array, value: Uint8Array])[]): Uint8Array {
-  return keccak(RLP.encode(node(leavesOf(entries), 0)));
-}
-
-function leavesOf(entries: readonly (readonly [key: Uint8Array, value: Uint8Array])[]): Leaf[] {
-  const leaves = entries.map(([key, value]): Leaf => [toHex(key).slice(2), value]);
-  return leaves.sort(([left], [right]) => (left < right ? -1 : 1));
+  return hashRlp(node(sorted(entries.map(([key, value]) => [toHex(key).slice(2), value])), 0));
 }
 
 /** The root of a block's transactions or receipts. */
-export function listRoot(values: readonly Uint8Array[]): Uint8Array {
-  return trieRoot(values.map((value, index) => [RLP.encode(index), value]));
+export function listRoot(values: readonly Value[]): Uint8Array {
+  return hashRlp(node(listLeaves(values), 0));
 }
 
-const listKey = (index: number): string => toHex(RLP.encode(index)).slice(2);
+const sorted = (leaves: Leaf[]): Leaf[] => leaves.sort(([left], [right]) => (left < right ? -1 : 1));
+const listKey = (index: number): string => toHex(rlpView(index)).slice(2);
+const listLeaves = (values: readonly Value[]): Leaf[] => sorted(values.map((value, index) => [listKey(index), value]));
 
 /** The nodes from the root of a list to one item. Each value has at least 32 bytes, so no node is inside its parent. */
-export function listPath(values: readonly Uint8Array[], index: number): Uint8Array[] {
+export function listPath(values: readonly Value[], index: number): Uint8Array[] {
   const trail: Trail = { key: listKey(index), nodes: [] };
-  const root = node(leavesOf(values.map((value, at) => [RLP.encode(at), value])), 0, trail);
-  return [root, ...trail.nodes.reverse()].map((each) => RLP.encode(each));
+  const root = node(listLeaves(values), 0, trail);
+  return [root, ...trail.nodes.reverse()].map((each) => encodeRlp(each));
 }
 
 /** The item that a path proves; undefined if the path does not lead from this root to this index. Throws for invalid RLP. */
@@ -51,10 +52,10 @@ export function listItem(root: Uint8Array, index: number, nodes: readonly Uint8A
 /** Collects the nodes above a key, from its leaf on. */
 interface Trail {
   readonly key: string;
-  readonly nodes: Input[];
+  readonly nodes: RlpItem[];
 }
 
-function child(leaves: readonly Leaf[], depth: number, trail: Trail | undefined): Input {
+function child(leaves: readonly Leaf[], depth: number, trail: Trail | undefined): RlpItem {
   const isOnTrail = trail !== undefined && leaves.some(([key]) => key === trail.key);
   const made = node(leaves, depth, isOnTrail ? trail : undefined);
   if (isOnTrail) trail.nodes.push(made);
@@ -62,7 +63,7 @@ function child(leaves: readonly Leaf[], depth: number, trail: Trail | undefined)
 }
 
 /** The keys of `leaves` are sorted, and equal in their first `depth` digits. */
-function node(leaves: readonly Leaf[], depth: number, trail?: Trail): Input {
+function node(leaves: readonly Leaf[], depth: number, trail?: Trail): RlpItem {
   if (leaves.length === 0) return NO_BYTES;
   const [first, value] = leaves[0]!;
   if (leaves.length === 1) return [path(first.slice(depth), true), value];
@@ -70,9 +71,14 @@ function node(leaves: readonly Leaf[], depth: number, trail?: Trail): Input {
   let common = depth;
   while (common < first.length && first[common] === last[common]) common++;
   if (common > depth) return [path(first.slice(depth, common), false), child(leaves, common, trail)];
-  const branches = Array.from({ length: 16 }, (): Leaf[] => []);
-  for (const leaf of leaves) if (leaf[0].length > depth) branches[Number.parseInt(leaf[0][depth]!, 16)]!.push(leaf);
-  return [...branches.map((branch) => child(branch, depth + 1, trail)), first.length === depth ? value : NO_BYTES];
+  const items = new Array<RlpItem>(17).fill("");
+  if (first.length === depth) items[16] = value;
+  for (let from = first.length === depth ? 1 : 0, to = from; from < leaves.length; from = to) {
+    const digit = leaves[from]![0][depth]!;
+    while (leaves[to]?.[0][depth] === digit) to++;
+    items[Number.parseInt(digit, 16)] = child(leaves.slice(from, to), depth + 1, trail);
+  }
+  return items;
 }
 
 function path(digits: string, isLeaf: boolean): Uint8Array {
@@ -81,8 +87,7 @@ function path(digits: string, isLeaf: boolean): Uint8Array {
 }
 
 /** A node that is shorter than a hash stays in its parent. */
-function reference(made: Input): Input {
-  if (made === NO_BYTES) return made;
-  const encoded = RLP.encode(made);
+function reference(made: RlpItem): RlpItem {
+  const encoded = rlpView(made);
   return encoded.length < 32 ? made : keccak(encoded);
 }

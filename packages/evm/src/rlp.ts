@@ -1,0 +1,58 @@
+// Encodes RLP in one pass, from the end to the start. A library allocates a typed array for each item, which takes most of its time.
+import { keccak } from "./bytes.ts";
+
+/** A string has one byte in each character; it is not hexadecimal text. Numbers are whole, and not negative. */
+export type RlpItem = Uint8Array | string | number | bigint | readonly RlpItem[];
+
+/** A prefix, or a number of up to 256 bits with its prefix. */
+const [PREFIX_BYTES_MAX, NUMBER_BYTES_MAX] = [9, 33];
+const SCRATCH = /* @__PURE__ */ new Uint8Array(16 * 1024);
+
+/** A `type` above 0 adds the envelope of transactions and receipts (EIP-2718). */
+export const encodeRlp = (item: RlpItem, type = 0): Uint8Array => rlpView(item, type).slice();
+export const hashRlp = (item: RlpItem, type = 0): Uint8Array => keccak(rlpView(item, type));
+
+/** As `encodeRlp`, but the next encoding overwrites the result. */
+export function rlpView(item: RlpItem, type = 0): Uint8Array {
+  const end = 1 + bytesMaxOf(item);
+  const target = end <= SCRATCH.length ? SCRATCH : new Uint8Array(end);
+  let start = write(target, end, item);
+  if (type > 0) target[--start] = type;
+  return target.subarray(start, end);
+}
+
+const isList = (item: RlpItem): item is readonly RlpItem[] => Array.isArray(item);
+
+function bytesMaxOf(item: RlpItem): number {
+  if (typeof item === "number" || typeof item === "bigint") return NUMBER_BYTES_MAX;
+  if (!isList(item)) return PREFIX_BYTES_MAX + item.length;
+  let bytes = PREFIX_BYTES_MAX;
+  for (const each of item) bytes += bytesMaxOf(each);
+  return bytes;
+}
+
+/** Writes the item before `end`, and returns its start. */
+function write(target: Uint8Array, end: number, item: RlpItem): number {
+  let start = end;
+  if (typeof item === "number") start = writeNumber(target, end, item);
+  else if (typeof item === "bigint")
+    for (let rest = item; rest > 0n; rest >>= 8n) target[--start] = Number(rest & 0xffn);
+  else if (typeof item === "string") for (let at = item.length; at > 0; ) target[--start] = item.charCodeAt(--at);
+  else if (isList(item)) {
+    for (let at = item.length; at > 0; ) start = write(target, start, item[--at]!);
+    return writePrefix(target, start, end - start, 0xc0);
+  } else target.set(item, (start -= item.length));
+  return end - start === 1 && target[start]! < 0x80 ? start : writePrefix(target, start, end - start, 0x80);
+}
+
+function writePrefix(target: Uint8Array, end: number, length: number, base: number): number {
+  const start = length < 56 ? end : writeNumber(target, end, length);
+  target[start - 1] = base + (length < 56 ? length : 55 + end - start);
+  return start - 1;
+}
+
+function writeNumber(target: Uint8Array, end: number, value: number): number {
+  let start = end;
+  for (let rest = value; rest > 0; rest = Math.floor(rest / 256)) target[--start] = rest % 256;
+  return start;
+}
