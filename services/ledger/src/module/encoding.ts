@@ -1,10 +1,16 @@
 // Conversions between the values of the EVM, the bytes of records, and JSON-RPC.
 import { type Hex, keccak, toHex } from "@quorate/evm";
-import { type ByteString, byteString, bytesOf } from "@quorate/machine";
+import { type ByteString, byteString, bytesOf, writeBytes } from "@quorate/machine";
 
-const DIGITS = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
-/** Longer texts are converted through typed arrays. */
-const SHORT_BYTES = 64;
+/** To allocate a typed array takes longer than to convert a short text. */
+const SCRATCH = new Uint8Array(4096);
+
+/** The next conversion overwrites the result. */
+function viewOf(bytes: ByteString): Uint8Array {
+  if (bytes.length > SCRATCH.length) return bytesOf(bytes);
+  writeBytes(bytes, SCRATCH);
+  return SCRATCH.subarray(0, bytes.length);
+}
 
 const digitAt = (hex: string, at: number): number => {
   const code = hex.charCodeAt(at);
@@ -13,17 +19,13 @@ const digitAt = (hex: string, at: number): number => {
 
 /** `hex` has the prefix `0x` and an even number of digits. */
 export function packHex(hex: string): ByteString {
-  const bytes = new Uint8Array(hex.length / 2 - 1);
-  for (let at = 0; at < bytes.length; at++) bytes[at] = (digitAt(hex, 2 * at + 2) << 4) | digitAt(hex, 2 * at + 3);
-  return byteString(bytes);
+  const length = hex.length / 2 - 1;
+  const bytes = length > SCRATCH.length ? new Uint8Array(length) : SCRATCH;
+  for (let at = 0; at < length; at++) bytes[at] = (digitAt(hex, 2 * at + 2) << 4) | digitAt(hex, 2 * at + 3);
+  return byteString(bytes.subarray(0, length));
 }
 
-export function hexOf(bytes: ByteString): Hex {
-  if (bytes.length > SHORT_BYTES) return toHex(bytesOf(bytes));
-  let hex: Hex = "0x";
-  for (let at = 0; at < bytes.length; at++) hex = `${hex}${DIGITS[bytes.charCodeAt(at)]}`;
-  return hex;
-}
+export const hexOf = (bytes: ByteString): Hex => toHex(viewOf(bytes));
 
 /** Big-endian, without leading zeros. */
 export function packNumber(value: bigint): ByteString {
@@ -32,7 +34,13 @@ export function packNumber(value: bigint): ByteString {
   return packHex(`0x${digits.length % 2 === 0 ? "" : "0"}${digits}`);
 }
 
-export const numberOf = (bytes: ByteString): bigint => (bytes === "" ? 0n : BigInt(hexOf(bytes)));
+export function numberOf(bytes: ByteString): bigint {
+  if (bytes.length > 6) return BigInt(hexOf(bytes));
+  let value = 0;
+  for (let at = 0; at < bytes.length; at++) value = 256 * value + bytes.charCodeAt(at);
+  return BigInt(value);
+}
+
 export const packWord = (word: bigint): ByteString => packNumber(word).padStart(32, "\0");
-export const hashOf = (bytes: ByteString): ByteString => byteString(keccak(bytesOf(bytes)));
+export const hashOf = (bytes: ByteString): ByteString => byteString(keccak(viewOf(bytes)));
 export const quantity = (value: bigint | number): Hex => `0x${value.toString(16)}`;

@@ -1,15 +1,16 @@
 // Ethereum's encodings of headers, receipts and blooms. `stateRoot` is not the root of a trie: it hashes all writes in order.
-import { RLP } from "@ethereumjs/rlp";
-import { type Block, fromHex, type Hex, keccak, listRoot, typed } from "@quorate/evm";
-import { ByteMap, type ByteString, byteString, bytesOf } from "@quorate/machine";
+import { type Block, fromHex, type Hex, keccak, listRoot, rlpView } from "@quorate/evm";
+import { ByteMap, type ByteString, byteString } from "@quorate/machine";
 import type { Head, StoredBlock, StoredLog, StoredTransaction } from "./blocks.ts";
-import { hashOf, numberOf } from "./encoding.ts";
+import { hashOf, numberOf, packHex } from "./encoding.ts";
 import type { LedgerSettings } from "./settings.ts";
 
 /** It limits nothing: steps limit a block. */
 const BLOCK_GAS_LIMIT = 2n ** 30n;
 const BLOOM_BYTES = 256;
-const NO_OMMERS = keccak(RLP.encode([]));
+const BLOOM = new Uint8Array(BLOOM_BYTES);
+const ZEROS = "\0".repeat(32);
+const NO_OMMERS = keccak(rlpView([]));
 /** The SHA-256 hash of no bytes (EIP-7685). */
 const NO_REQUESTS = fromHex("0xe3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
 const EMPTY_ROOT = listRoot([]);
@@ -41,30 +42,30 @@ export const typeOf = (raw: ByteString): number => (raw.charCodeAt(0) < 0x80 ? r
 
 /** Remembers the hashes, because addresses and topics repeat. */
 export class Blooms {
-  readonly #hashes = new ByteMap<Uint8Array>();
+  readonly #hashes = new ByteMap<ByteString>();
 
-  of(logs: readonly StoredLog[]): Uint8Array {
-    const bloom = new Uint8Array(BLOOM_BYTES);
+  of(logs: readonly StoredLog[]): ByteString {
+    const bloom = BLOOM.fill(0);
     for (const { address, topics } of logs)
       for (const item of [address, ...topics]) {
         let hash = this.#hashes.get(item);
-        if (hash === undefined) this.#hashes.set(item, (hash = keccak(bytesOf(item))));
+        if (hash === undefined) this.#hashes.set(item, (hash = hashOf(item)));
         for (let at = 0; at < 6; at += 2) {
-          const bit = ((hash[at]! << 8) | hash[at + 1]!) & 0x7ff;
+          const bit = ((hash.charCodeAt(at) << 8) | hash.charCodeAt(at + 1)) & 0x7ff;
           bloom[BLOOM_BYTES - 1 - (bit >> 3)]! |= 1 << (bit & 7);
         }
       }
-    return bloom;
+    return byteString(bloom);
   }
 }
 
 export function encodeReceipts(
   transactions: readonly StoredTransaction[],
   blooms: Blooms = new Blooms(),
-): Uint8Array[] {
+): ByteString[] {
   return transactions.map(({ raw, status, cumulativeGas, logs }) => {
-    const items = logs.map(({ address, topics, data }) => [bytesOf(address), topics.map(bytesOf), bytesOf(data)]);
-    return typed(typeOf(raw), RLP.encode([status, cumulativeGas, blooms.of(logs), items]));
+    const items = logs.map(({ address, topics, data }) => [address, topics, data]);
+    return byteString(rlpView([status, cumulativeGas, blooms.of(logs), items], typeOf(raw)));
   });
 }
 
@@ -77,11 +78,11 @@ export function makeBlock(
 ): Omit<StoredBlock, "storedBytes"> {
   const blooms = new Blooms();
   const fields = {
-    parentHash: bytesOf(parentHash),
+    parentHash,
     sha3Uncles: NO_OMMERS,
-    miner: block.coinbase,
-    stateRoot: bytesOf(stateRoot),
-    transactionsRoot: listRoot(transactions.map(({ raw }) => bytesOf(raw))),
+    miner: packHex(block.coinbase),
+    stateRoot,
+    transactionsRoot: listRoot(transactions.map(({ raw }) => raw)),
     receiptsRoot: listRoot(encodeReceipts(transactions, blooms)),
     logsBloom: blooms.of(transactions.flatMap(({ logs }) => logs)),
     difficulty: 0,
@@ -89,17 +90,17 @@ export function makeBlock(
     gasLimit: block.gasLimit,
     gasUsed: transactions.at(-1)?.cumulativeGas ?? 0,
     timestamp: block.timestamp,
-    extraData,
-    mixHash: bytesOf(parentHash),
-    nonce: new Uint8Array(8),
+    extraData: packHex(extraData),
+    mixHash: parentHash,
+    nonce: ZEROS.slice(0, 8),
     baseFeePerGas: block.baseFee,
     withdrawalsRoot: EMPTY_ROOT,
     blobGasUsed: 0,
     excessBlobGas: 0,
-    parentBeaconBlockRoot: new Uint8Array(32),
+    parentBeaconBlockRoot: ZEROS,
     requestsHash: NO_REQUESTS,
   };
-  const header = byteString(RLP.encode(HEADER_FIELDS.map((name) => fields[name])));
+  const header = byteString(rlpView(HEADER_FIELDS.map((name) => fields[name])));
   const size = transactions.reduce((bytes, { raw }) => bytes + raw.length, header.length);
   const { number, timestamp } = block;
   return { number, timestamp: Number(timestamp), count: transactions.length, size, hash: hashOf(header), header };

@@ -7,7 +7,7 @@ import { hexOf, packWord, quantity } from "./encoding.ts";
 import { Blooms, HEADER_FIELDS } from "./header.ts";
 import type { Ledger } from "./ledger.ts";
 
-const QUANTITIES = /^(difficulty|number|timestamp|gas.*|.*Gas(Used)?)$/;
+const IS_QUANTITY = HEADER_FIELDS.map((name) => /^(difficulty|number|timestamp|gas.*|.*Gas(Used)?)$/.test(name));
 const OBJECT_STEPS = 40;
 
 /** An executed transaction and its place. */
@@ -28,11 +28,10 @@ function decode(ledger: Ledger, raw: ByteString): SignedTransaction {
 
 export function headerJson({ header, hash }: StoredBlock): Readonly<Record<string, string>> {
   const values = RLP.decode(bytesOf(header)) as Uint8Array[];
-  const fields = HEADER_FIELDS.map((name, at) => [
-    name,
-    QUANTITIES.test(name) ? quantity(toBigInt(values[at]!)) : toHex(values[at]!),
-  ]);
-  return { hash: hexOf(hash), ...Object.fromEntries(fields) };
+  const fields: Record<string, string> = { hash: hexOf(hash) };
+  for (const [at, name] of HEADER_FIELDS.entries())
+    fields[name] = IS_QUANTITY[at] ? quantity(toBigInt(values[at]!)) : toHex(values[at]!);
+  return fields;
 }
 
 export function blockJson(ledger: Ledger, block: StoredBlock, isFull: boolean): object {
@@ -91,9 +90,13 @@ export function receiptJson(ledger: Ledger, included: Included): object {
     from,
     to: to ?? null,
     contractAddress: to === undefined ? createdAddress(from, nonce) : null,
-    ...quantities({ type, status, gasUsed, cumulativeGasUsed: cumulativeGas, effectiveGasPrice: maxPriorityFeePerGas }),
+    type: quantity(type),
+    status: quantity(status),
+    gasUsed: quantity(gasUsed),
+    cumulativeGasUsed: quantity(cumulativeGas),
+    effectiveGasPrice: quantity(maxPriorityFeePerGas),
     logs: logs.map((_, at) => logJson(ledger, included, at)),
-    logsBloom: toHex(new Blooms().of(logs)),
+    logsBloom: hexOf(new Blooms().of(logs)),
     ...(failure !== "" && { failure }),
     ...(failure === "revert" && { revertReason: hexOf(revertData) }),
   };

@@ -11,7 +11,7 @@ import {
   type ReceiptProof,
   toHex,
 } from "@quorate/evm";
-import { bytesOf, mayEnterByzantineMode } from "@quorate/machine";
+import { mayEnterByzantineMode } from "@quorate/machine";
 import type { Accounts } from "../accounts.ts";
 import { readBlock, readTransactions, type StoredBlock } from "../blocks.ts";
 import { hexOf } from "../encoding.ts";
@@ -222,11 +222,11 @@ export type ReceiptPath = Omit<ReceiptProof, "certificate" | "handovers"> & RawH
 export function receiptPath(ledger: Ledger, { block, index }: Included): ReceiptPath {
   ledger.charge(PATH_STEPS * block.count, block.storedBytes);
   const transactions = readTransactions(ledger, block);
-  const pathIn = (values: readonly Uint8Array[]): Hex[] => listPath(values, index).map(toHex);
+  const pathIn = (values: readonly string[]): Hex[] => listPath(values, index).map(toHex);
   return {
     ...rawHeader(block),
     index,
-    transactionPath: pathIn(transactions.map(({ raw }) => bytesOf(raw))),
+    transactionPath: pathIn(transactions.map(({ raw }) => raw)),
     receiptPath: pathIn(encodeReceipts(transactions)),
   };
 }
