@@ -222,8 +222,7 @@ export class Connection {
 
   /** Resolves with the number of other members that have the last write, when it is reached or after the time-out (0: none). */
   wait(members: number, timeoutMs: number): Promise<number> {
-    const { signal } = this.#pipeline.closing;
-    const { lastWrite: block, lastWriteIndex: index } = this.#pipeline;
+    const { closing: signal, lastWrite: block, lastWriteIndex: index } = this.#pipeline;
     return waitForWitnesses({ replica: this.#replica, block, index, members, timeoutMs, signal });
   }
 

@@ -71,12 +71,12 @@ export class Pipeline implements HandlerPipeline {
   lastWrite: BlockRef | "none" | "unknown" = "none";
   /** The commit that has ordered that block. */
   lastWriteIndex: CommitIndex = 0;
-  /** Aborted when the connection ends. */
-  readonly closing: AbortController = new AbortController();
   isClosed = false;
   readonly #options: PipelineOptions;
   readonly #replica: RunningReplica;
   readonly #shared: SharedByConnections;
+  /** Made at its first use: it takes longer than a command, and some servers make a connection for each command. */
+  #closing: AbortController | undefined;
   #state = OPEN;
   /** Tasks of this connection in the shared `WorkQueue`. No command starts while there is one. */
   #tasks = 0;
@@ -98,6 +98,13 @@ export class Pipeline implements HandlerPipeline {
     return this.#resting !== undefined || this.#tasks > 0;
   }
 
+  /** Aborted when the connection ends. */
+  get closing(): AbortSignal {
+    if (this.isClosed) return AbortSignal.abort();
+    this.#closing ??= new AbortController();
+    return this.#closing.signal;
+  }
+
   get isReplicaWriting(): boolean {
     return this.#shared.openWrites > 0;
   }
@@ -115,7 +122,7 @@ export class Pipeline implements HandlerPipeline {
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    this.closing.abort();
+    this.#closing?.abort();
     clearTimeout(this.#timer);
     clearTimeout(this.#resting);
     for (const entry of this.queue.empty()) {
