@@ -5,7 +5,7 @@ import { type RunningReplica, spaceRefusal } from "@quorate/server";
 import { atEnd, SEED, scaled, waitUntil } from "@quorate/test-kit";
 import { type Cluster, startCluster } from "@quorate/test-kit/cluster";
 import { call } from "quorate";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { WebSocket } from "ws";
 import { Chance } from "../../../packages/evm/test/chance.ts";
 import { post, request, rpc, rpcWithRetries } from "./rpc.ts";
@@ -58,6 +58,30 @@ it("shuffled transactions of one sender, each sent to all four replicas, run onc
   const estimated = BigInt((await rpc(urls[1]!, "eth_call", { to: CLOCK })).slice(0, 66));
   await rpc(urls[1]!, "eth_sendRawTransaction", alice.sign({ to: COUNTER }).raw);
   expect(BigInt((await rpc(urls[2]!, "eth_getBlockByNumber", "latest")).timestamp)).toBeGreaterThanOrEqual(estimated);
+});
+
+it("a read asks no quorum only if a ready replica has the block or receipt that the client names", async () => {
+  const { cluster, alice, url } = await start();
+  const { blockHash, blockNumber, transactionHash } = await rpc(
+    url,
+    "eth_sendRawTransactionSync",
+    alice.sign({ to: COUNTER }).raw,
+  );
+  const barriers = vi.spyOn(cluster.replica(0), "read");
+  const barriersOf = async (method: string, parameter: string): Promise<number> => {
+    barriers.mockClear();
+    await rpc(url, method, parameter);
+    return barriers.mock.calls.length;
+  };
+  await waitUntil(() => cluster.replica(0).ready().ready, "readiness");
+  expect(await barriersOf("eth_getBlockByNumber", blockNumber)).toBe(0);
+  expect(await barriersOf("eth_getBlockByHash", blockHash)).toBe(0);
+  expect(await barriersOf("eth_getTransactionReceipt", transactionHash)).toBe(0);
+  expect(await barriersOf("eth_getBlockByNumber", "latest")).toBe(1);
+  expect(await barriersOf("eth_getBlockByNumber", "0x99")).toBe(1);
+  expect(await barriersOf("eth_getTransactionReceipt", word(1))).toBe(1);
+  vi.spyOn(cluster.replica(0), "ready").mockReturnValue({ ready: false, why: "it reaches no quorum" });
+  expect(await barriersOf("eth_getBlockByNumber", blockNumber)).toBe(1);
 });
 
 it("errors have the codes and words of geth", async () => {

@@ -13,25 +13,46 @@ const [SEND, PARK, QUERY] = ["ETH.SEND", "PARK", "ETH.QUERY"].map((word) => Buff
 
 const CLOSED = new RpcError(SERVER_ERROR, "the connection is closed");
 
+/** Their first parameter is a block or a transaction. */
+const OF_BLOCKS = new Set([
+  "eth_getBlockByNumber",
+  "eth_getBlockByHash",
+  "eth_getBlockReceipts",
+  "eth_getTransactionReceipt",
+]);
+
+/**
+ * Whether a result other than null never changes, so that no other member has a newer one. A client that asked a quorum for each
+ * block would read only one block in a round, and a round can make one for each member.
+ */
+const isFinal = (method: string, [first]: readonly unknown[]): boolean =>
+  OF_BLOCKS.has(method) && typeof first === "string" && first.startsWith("0x");
+
+function nullIfRefused(error: unknown): string {
+  if (error instanceof RpcError) return "null";
+  throw error;
+}
+
 export class Caller {
   readonly #host: RouteHost;
   readonly #shares: ReadShares;
-  readonly #left = new AbortController();
+  /** Made when a read must wait: it takes longer than most reads, and each HTTP request has its own caller. */
+  #left: AbortController | undefined;
+  #isClosed = false;
   readonly user: string | undefined;
   /** The time that its reads have run. */
   readMs = 0;
 
   constructor(host: RouteHost, shares: ReadShares, user: string | undefined) {
     this.#shares = shares;
-    // Each send of a batch can wait for a read.
-    setMaxListeners(0, this.#left.signal);
     this.#host = host;
     this.user = user;
   }
 
   /** The client has left. Its reads no longer wait for their turn. */
   close(): void {
-    this.#left.abort(CLOSED);
+    this.#isClosed = true;
+    this.#left?.abort(CLOSED);
   }
 
   /** Resolves after the commit. `status` is as in ETH.SEND. */
@@ -43,6 +64,10 @@ export class Caller {
 
   /** Returns JSON. The result includes all transactions that any replica has acknowledged. */
   async query(method: string, parameters: readonly unknown[]): Promise<string> {
+    if (isFinal(method, parameters) && this.#host.replica.ready().ready) {
+      const found = await this.#read(method, parameters, true).catch(nullIfRefused);
+      if (found !== "null") return found;
+    }
     return await this.#read(method, parameters, false);
   }
 
@@ -54,13 +79,21 @@ export class Caller {
   async #read(method: string, parameters: readonly unknown[], stale: boolean): Promise<string> {
     const words = [QUERY, Buffer.from(method), Buffer.from(JSON.stringify(parameters))];
     let usedMs = 0;
-    await this.#shares.begin(this.user, this.#left.signal);
+    if (this.#isClosed) throw CLOSED;
+    if (!this.#shares.beginNow(this.user)) await this.#awaitShare();
     try {
       return textIn(await this.#run(words, stale, (ms) => (usedMs = ms)));
     } finally {
       this.readMs += usedMs;
       this.#shares.end(this.user, usedMs);
     }
+  }
+
+  #awaitShare(): Promise<void> {
+    this.#left ??= new AbortController();
+    // Each send of a batch can wait for a read.
+    setMaxListeners(0, this.#left.signal);
+    return this.#shares.begin(this.user, this.#left.signal);
   }
 
   /** Each command has its own connection. In a shared one, a read behind a write would enter the log and run on all replicas. */

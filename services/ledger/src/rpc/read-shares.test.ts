@@ -9,7 +9,7 @@ it("users that read without a pause share half of the time equally, however many
   const usedMs = { eve: 0, ann: 0 };
   async function read(user: keyof typeof usedMs, ms: number): Promise<void> {
     for (;;) {
-      await shares.begin(user, new AbortController().signal);
+      await (shares.beginNow(user) || shares.begin(user, new AbortController().signal));
       usedMs[user] += ms;
       shares.end(user, ms);
     }

@@ -18,15 +18,27 @@ interface Reader {
   timer: NodeJS.Timeout | undefined;
 }
 
+/** Negative if the user has time left. */
+const waitMsOf = ({ fullAt }: Reader): number => fullAt - SAVED_MS - performance.now();
+
+/** Each further read could be a long one, until the user has saved half of its time again. */
+const openMaxAt = (waitMs: number): number => (waitMs > 0 ? 0 : waitMs > -SAVED_MS / 2 ? 1 : OPEN_MAX);
+
 export class ReadShares {
   readonly #readers = new Map<string | undefined, Reader>();
+
+  /** As `begin`, if the read need not wait. Otherwise it returns false. */
+  beginNow(user: string | undefined): boolean {
+    const reader = this.#readerOf(user);
+    if (reader.waiting.size > 0 || reader.open >= openMaxAt(waitMsOf(reader))) return false;
+    reader.open++;
+    return true;
+  }
 
   /** Resolves when the user may start a read; call `end` after that read. Rejects if the client leaves before. */
   begin(user: string | undefined, left: AbortSignal): Promise<void> {
     left.throwIfAborted();
-    let reader = this.#readers.get(user);
-    if (reader === undefined)
-      this.#readers.set(user, (reader = { fullAt: 0, open: 0, waiting: new Set(), timer: undefined }));
+    const reader = this.#readerOf(user);
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         reader.waiting.delete(start);
@@ -55,16 +67,21 @@ export class ReadShares {
     this.#admit(reader);
   }
 
+  #readerOf(user: string | undefined): Reader {
+    let reader = this.#readers.get(user);
+    if (reader === undefined)
+      this.#readers.set(user, (reader = { fullAt: 0, open: 0, waiting: new Set(), timer: undefined }));
+    return reader;
+  }
+
   #admit(reader: Reader): void {
-    const waitMs = reader.fullAt - SAVED_MS - performance.now();
-    // Each further read could be a long one, until the user has saved half of its time again.
-    const openMax = waitMs > -SAVED_MS / 2 ? 1 : OPEN_MAX;
     clearTimeout(reader.timer);
-    if (waitMs > 0 && reader.waiting.size > 0)
-      reader.timer = setTimeout(() => this.#admit(reader), Math.ceil(waitMs)).unref();
+    if (reader.waiting.size === 0) return;
+    const waitMs = waitMsOf(reader);
+    if (waitMs > 0) reader.timer = setTimeout(() => this.#admit(reader), Math.ceil(waitMs)).unref();
     else
       for (const start of reader.waiting) {
-        if (reader.open >= openMax) break;
+        if (reader.open >= openMaxAt(waitMs)) break;
         reader.open++;
         reader.waiting.delete(start);
         start();
