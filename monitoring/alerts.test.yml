@@ -74,3 +74,17 @@ tests:
             exp_annotations:
               summary: "The seat of paris endangers the cluster: can-stop"
               description: Run `quorate stake list`, and follow "Alerts" in docs/stake.md.
+  - interval: 1h
+    input_series:
+      - { series: 'quorate_disk_free_bytes{instance="a"}', values: "2000-1x48" }
+      - { series: 'quorate_disk_free_bytes{instance="b"}', values: "500-1x48" }
+      - { series: 'quorate_store_bytes{instance="a"}', values: "0+1x48" }
+      - { series: 'quorate_store_bytes{instance="b"}', values: "0+1x48" }
+    alert_rule_test:
+      - eval_time: 24h
+        alertname: QuorateDiskFillsUp
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: b }
+            exp_annotations:
+              summary: At the rate of the last day, the disk of b is full within 30 days
+              description: Add space. A ledger keeps all its history, unless its genesis has historyBytes.

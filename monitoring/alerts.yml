@@ -36,6 +36,13 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full
           description: Its servers refuse commands that add data. Free space, or delete keys.
+      - alert: QuorateDiskFillsUp
+        expr: predict_linear(quorate_disk_free_bytes[1d], 30 * 86400) < 0 and delta(quorate_store_bytes[1d]) > 0
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: At the rate of the last day, the disk of {{ $labels.instance }} is full within 30 days
+          description: Add space. A ledger keeps all its history, unless its genesis has historyBytes.
       - alert: QuorateBackupFailed
         expr: increase(quorate_backup_failures_total[15m]) > 0
         labels: { severity: warning }

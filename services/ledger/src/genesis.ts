@@ -110,10 +110,7 @@ function schema() {
     feeRecipient: address.default(`0x${"0".repeat(40)}`),
     senders: z.array(address).optional(),
     deployers: z.array(address).optional(),
-    historyBytes: z
-      .int()
-      .min(1)
-      .default(2 ** 30),
+    historyBytes: z.int().min(1).optional(),
     emptyBlockSeconds: z
       .int()
       .min(1)

@@ -72,8 +72,14 @@ export const CLOCK = addressOf("c4");
 export const LOGGER = addressOf("c5");
 /** Reads the hash of the previous block 16 times as often as the first word of the input says, and returns it. */
 export const HISTORIAN = addressOf("c6");
+/** Stores the second word of the input in the slot that the first word names. */
+export const STORE = addressOf("c7");
+/** Calls the address in the first word of the input with the rest and the value, and reverts with the output if that fails. */
+export const RELAY = addressOf("c8");
 
 const CONTRACTS = {
+  [STORE]: { code: "0x6020355f355500" },
+  [RELAY]: { code: "0x602036038060205f375f5f825f345f355af13d5f5f3e601c573d5ffd5b00" },
   [COUNTER]: { code: "0x5f54600101805f555f525f3560205fa160205ff3" },
   [REVERTER]: { code: "0x365f5f37365ffd" },
   [SLOWEST]: { code: "0x60015f5260026020525f196040525b5f5f60605f60075afa50600e56" },

@@ -1,14 +1,28 @@
-// Accounts, storage and code in records: now, and after each block of the last minutes.
+// Accounts, storage and code in records: now, and before each kept transaction.
+//
+// A transaction stores each value that it replaces, under the key and its own place. So the value before a place is in the first
+// such record from that place on. If there is none, the value has not changed since.
 import type { Account, Address, Changes, Code, Hex, WorldState } from "@quorate/evm";
-import { ByteMap, type ByteString, byteString, sized, Unpacker } from "@quorate/machine";
+import { type ByteString, byteString, sized, Unpacker } from "@quorate/machine";
 import { readBlock, readHead } from "./blocks.ts";
 import { hexOf, numberOf, packHex, packNumber } from "./encoding.ts";
 import { errors } from "./errors.ts";
-import { accountKey, codeKey, type Ledger, RECENT_HASHES, recentHashKey, slotKey, undoKey } from "./ledger.ts";
+import {
+  AFTER_PLACES,
+  accountKey,
+  changedKeysKey,
+  codeKey,
+  type Ledger,
+  oldValueKey,
+  RECENT_HASHES,
+  recentHashKey,
+  slotKey,
+} from "./ledger.ts";
 
-const UNDO_PAGE = 1024;
-/** Changes that one read of an old state may undo. */
-const UNDO_MAX = 200_000;
+/** Of the record of an old value, besides the key of the value and the value. */
+const OLD_VALUE_BYTES = 40;
+/** A range takes longer than its steps in the kernel, because no cache has its result. */
+const OLD_READ_STEPS = 8;
 
 export function packAccount(account: Account | undefined): ByteString {
   if (account === undefined) return "";
@@ -17,31 +31,12 @@ export function packAccount(account: Account | undefined): ByteString {
 
 export class Accounts implements WorldState {
   readonly #ledger: Ledger;
-  /** Old values, which replace those of the records. */
-  readonly #old: ByteMap<ByteString> | undefined;
+  readonly #before: ByteString | undefined;
 
-  constructor(ledger: Ledger, old?: ByteMap<ByteString>) {
+  /** The state before the transaction at a place. Its block and all later ones must be kept. Default: the present state. */
+  constructor(ledger: Ledger, before?: ByteString) {
     this.#ledger = ledger;
-    this.#old = old;
-  }
-
-  /** The state after a block. The undo records of all later blocks must exist. */
-  static after(ledger: Ledger, block: number): Accounts {
-    const old = new ByteMap<ByteString>();
-    let count = 0;
-    for (let from = undoKey(block + 1, 0); ; ) {
-      const page = ledger.records.range({ from, to: "v", limit: UNDO_PAGE });
-      for (const [key, record] of page) {
-        for (const changes = new Unpacker(record); !changes.done; count++) {
-          const [changed, value] = [changes.sized(), changes.sized()];
-          ledger.charge(1);
-          if (!old.has(changed)) old.set(changed, value);
-        }
-        if (count > UNDO_MAX) throw errors.tooManyChanges(UNDO_MAX);
-        from = `${key}\0`;
-      }
-      if (page.length < UNDO_PAGE) return new Accounts(ledger, old);
-    }
+    this.#before = before;
   }
 
   account(address: Address): Account | undefined {
@@ -65,31 +60,50 @@ export class Accounts implements WorldState {
   }
 
   blockHash(number: number): bigint {
-    const head = this.#old && readHead(this.#ledger);
-    if (head === undefined || number > head.number - RECENT_HASHES) return numberOf(this.#get(recentHashKey(number)));
+    const ledger = this.#ledger;
+    const head = this.#before === undefined ? undefined : readHead(ledger);
+    if (head === undefined || number > head.number - RECENT_HASHES) return numberOf(ledger.get(recentHashKey(number)));
     // A later block has replaced this recent hash.
     if (number < head.firstBlock) throw errors.historyPruned(head.firstBlock);
-    return numberOf(readBlock(this.#ledger, number)!.hash);
+    return numberOf(readBlock(ledger, number)!.hash);
   }
 
   #get(key: ByteString): ByteString {
-    return this.#old?.get(key) ?? this.#ledger.get(key);
+    const ledger = this.#ledger;
+    if (this.#before === undefined) return ledger.get(key);
+    ledger.charge(OLD_READ_STEPS);
+    const range = { from: oldValueKey(key, this.#before), to: oldValueKey(key, AFTER_PLACES), limit: 1 };
+    return ledger.records.range(range)[0]?.[1] ?? ledger.get(key);
   }
 }
 
-/** Returns the keys with their old values, and with their new values. */
+/** Returns the keys with their new values, and the size of the records of the old values. */
 export function applyChanges(
   ledger: Ledger,
   changes: Changes,
-): { readonly undo: ByteString; readonly redo: ByteString } {
-  let [undo, redo] = ["", ""];
+  place: ByteString,
+): { readonly redo: ByteString; readonly oldBytes: number } {
+  let [keys, redo, oldBytes] = ["", "", 0];
   const write = (key: ByteString, value: ByteString): void => {
-    undo += sized(key) + sized(ledger.get(key));
-    redo += sized(key) + sized(value);
+    const [old, sizedKey] = [ledger.get(key), sized(key)];
+    // Not `set`, which would remove the record of an empty value.
+    ledger.records.put(oldValueKey(key, place), old);
     ledger.set(key, value);
+    oldBytes += OLD_VALUE_BYTES + key.length + old.length;
+    keys += sizedKey;
+    redo += sizedKey + sized(value);
   };
   for (const [address, account] of changes.accounts) write(accountKey(address), packAccount(account));
   for (const [address, slot, value] of changes.slots) write(slotKey(address, slot), packNumber(value));
   for (const [hash, code] of changes.codes) ledger.set(codeKey(hash), byteString(code.bytes));
-  return { undo, redo };
+  if (ledger.definition.settings.historyBytes === undefined) return { redo, oldBytes };
+  ledger.set(changedKeysKey(place), keys);
+  return { redo, oldBytes: oldBytes + keys.length };
+}
+
+/** Only a ledger with `historyBytes` can do this. */
+export function removeOldValues(ledger: Ledger, place: ByteString): void {
+  for (const keys = new Unpacker(ledger.get(changedKeysKey(place))); !keys.done; )
+    ledger.set(oldValueKey(keys.sized(), place), "");
+  ledger.set(changedKeysKey(place), "");
 }

@@ -8,8 +8,6 @@ export interface Head {
   readonly timestamp: number;
   /** The oldest block that is kept. */
   readonly firstBlock: number;
-  /** The oldest block whose state can be read. */
-  readonly firstState: number;
   readonly historyBytes: number;
   readonly hash: ByteString;
   readonly stateRoot: ByteString;
@@ -20,6 +18,8 @@ export interface OpenBlock {
   readonly count: number;
   readonly gasUsed: number;
   readonly logCount: number;
+  /** Of the records of the values that the transactions have replaced. */
+  readonly oldBytes: number;
   readonly stateRoot: ByteString;
 }
 
@@ -85,11 +85,8 @@ class Layout<T> {
   }
 }
 
-const HEAD_LAYOUT = new Layout<Head>(
-  ["number", "timestamp", "firstBlock", "firstState", "historyBytes"],
-  ["hash", "stateRoot"],
-);
-const OPEN_LAYOUT = new Layout<OpenBlock>(["count", "gasUsed", "logCount"], ["stateRoot"]);
+const HEAD_LAYOUT = new Layout<Head>(["number", "timestamp", "firstBlock", "historyBytes"], ["hash", "stateRoot"]);
+const OPEN_LAYOUT = new Layout<OpenBlock>(["count", "gasUsed", "logCount", "oldBytes"], ["stateRoot"]);
 const BLOCK_LAYOUT = new Layout<StoredBlock>(
   ["number", "timestamp", "count", "size", "storedBytes"],
   ["hash", "header"],
@@ -120,7 +117,7 @@ export function readOpenBlock(ledger: Ledger): OpenBlock | undefined {
 }
 
 export function emptyBlock({ stateRoot }: Head): OpenBlock {
-  return { count: 0, gasUsed: 0, logCount: 0, stateRoot };
+  return { count: 0, gasUsed: 0, logCount: 0, oldBytes: 0, stateRoot };
 }
 
 /** Undefined if the block is not finished, or no longer kept. */

@@ -98,8 +98,9 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
     arity: -2,
     flags: ["readonly"],
     keys: NO_KEYS,
-    summary: "Runs a reading method of JSON-RPC on the finished blocks. The parameters and the result are JSON.",
-    syntax: "ETH.QUERY method [parameters]",
+    summary:
+      "Runs a reading method of JSON-RPC on the finished blocks. The parameters and the result are JSON. A long result about one block comes in parts: the reply is then a part of the text and a cursor. Repeat the command with that cursor until the reply is only text.",
+    syntax: "ETH.QUERY method [parameters [cursor]]",
     examples: [{ run: "ETH.QUERY eth_chainId []", reply: '"\\"0x539\\""' }],
   },
   follow: {

@@ -26,5 +26,5 @@ export function initialRecords(settings: LedgerSettings): ReadonlyMap<ByteString
     .set(blockKey(0), packBlock({ ...block, storedBytes: 0 }))
     .set(blockNumberKey(block.hash), u48(0))
     .set(recentHashKey(0), block.hash)
-    .set(HEAD, packHead({ ...block, stateRoot, firstBlock: 0, firstState: 0, historyBytes: 0 }));
+    .set(HEAD, packHead({ ...block, stateRoot, firstBlock: 0, historyBytes: 0 }));
 }

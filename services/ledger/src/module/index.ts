@@ -62,11 +62,13 @@ export function createLedgerModule(
   recover: RecoverKey = recoverKey,
   rule: StakeRule = stakesOf,
 ): Module {
+  const initial = initialRecords(settings);
   const definition: Definition = {
     settings,
     senders: settings.senders && new Set(settings.senders),
     deployers: settings.deployers && new Set(settings.deployers),
-    initial: initialRecords(settings),
+    initial,
+    initialKeys: [...initial.keys()].sort(),
     recover,
     stakesOf: rule,
     codes: new CodeCache(),

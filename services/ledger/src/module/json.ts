@@ -2,13 +2,15 @@
 import { RLP } from "@ethereumjs/rlp";
 import { createdAddress, decodeTransaction, type SignedTransaction, toBigInt, toHex } from "@quorate/evm";
 import { type ByteString, bytesOf } from "@quorate/machine";
-import { readTransactions, type StoredBlock, type StoredTransaction } from "./blocks.ts";
+import type { StoredBlock, StoredTransaction } from "./blocks.ts";
 import { hexOf, packWord, quantity } from "./encoding.ts";
 import { Blooms, HEADER_FIELDS } from "./header.ts";
 import type { Ledger } from "./ledger.ts";
 
 const IS_QUANTITY = HEADER_FIELDS.map((name) => /^(difficulty|number|timestamp|gas.*|.*Gas(Used)?)$/.test(name));
 const OBJECT_STEPS = 40;
+/** For the hash of an address or a topic. */
+const BLOOM_STEPS = 7;
 
 /** An executed transaction and its place. */
 export interface Included {
@@ -17,16 +19,12 @@ export interface Included {
   readonly stored: StoredTransaction;
 }
 
-export function includedIn(ledger: Ledger, block: StoredBlock): readonly Included[] {
-  return readTransactions(ledger, block).map((stored, index) => ({ block, index, stored }));
-}
-
-function decode(ledger: Ledger, raw: ByteString): SignedTransaction {
+export function decode(ledger: Ledger, raw: ByteString): SignedTransaction {
   ledger.charge(OBJECT_STEPS, 4 * raw.length);
   return decodeTransaction(bytesOf(raw)) as SignedTransaction;
 }
 
-export function headerJson({ header, hash }: StoredBlock): Readonly<Record<string, string>> {
+export function headerJson({ header, hash }: Pick<StoredBlock, "header" | "hash">): Readonly<Record<string, string>> {
   const values = RLP.decode(bytesOf(header)) as Uint8Array[];
   const fields: Record<string, string> = { hash: hexOf(hash) };
   for (const [at, name] of HEADER_FIELDS.entries())
@@ -34,11 +32,9 @@ export function headerJson({ header, hash }: StoredBlock): Readonly<Record<strin
   return fields;
 }
 
-export function blockJson(ledger: Ledger, block: StoredBlock, isFull: boolean): object {
-  const transactions = includedIn(ledger, block).map((each) =>
-    isFull ? transactionJson(ledger, each) : hexOf(each.stored.hash),
-  );
-  return { ...headerJson(block), size: quantity(block.size), uncles: [], withdrawals: [], transactions };
+/** Without its transactions. */
+export function blockJson(block: Omit<StoredBlock, "storedBytes">): object {
+  return { ...headerJson(block), size: quantity(block.size), uncles: [], withdrawals: [], transactions: [] };
 }
 
 function placeJson({ block, index }: Included): object {
@@ -46,7 +42,8 @@ function placeJson({ block, index }: Included): object {
 }
 
 export function transactionJson(ledger: Ledger, included: Included): object {
-  return { ...pendingJson(ledger, included.stored), ...placeJson(included) };
+  const blockTimestamp = quantity(included.block.timestamp);
+  return { ...pendingJson(ledger, included.stored), ...placeJson(included), blockTimestamp };
 }
 
 export function pendingJson(
@@ -66,6 +63,7 @@ export function pendingJson(
   return {
     blockHash: null,
     blockNumber: null,
+    blockTimestamp: null,
     transactionIndex: null,
     hash: hexOf(hash),
     from: hexOf(from),
@@ -84,6 +82,7 @@ export function receiptJson(ledger: Ledger, included: Included): object {
   const { hash, raw, status, gasUsed, cumulativeGas, logs, failure, revertData } = included.stored;
   const { type, to, nonce, maxPriorityFeePerGas } = decode(ledger, raw);
   const from = hexOf(included.stored.from);
+  for (const { topics } of logs) ledger.charge(BLOOM_STEPS * (1 + topics.length));
   return {
     transactionHash: hexOf(hash),
     ...placeJson(included),

@@ -1,6 +1,6 @@
 // What the parts of the ledger share, and the keys of its records.
 import type { Address, RecoverKey } from "@quorate/evm";
-import { type ByteString, type CommandContext, type Records, u48 } from "@quorate/machine";
+import { type ByteString, type CommandContext, type Records, sized, u48 } from "@quorate/machine";
 import type { CodeCache } from "./code-cache.ts";
 import { hexOf, packHex, packNumber } from "./encoding.ts";
 import type { LedgerSettings } from "./settings.ts";
@@ -13,6 +13,8 @@ export interface Definition {
   readonly deployers: ReadonlySet<Address> | undefined;
   /** The records of the genesis. They apply while the state has no record with their key. */
   readonly initial: ReadonlyMap<ByteString, ByteString>;
+  /** Their keys, in order. */
+  readonly initialKeys: readonly ByteString[];
   readonly recover: RecoverKey;
   readonly stakesOf: StakeRule;
   readonly codes: CodeCache;
@@ -59,7 +61,19 @@ export const FOLLOWS = "f";
 export const RECENT_HASHES = 256;
 
 export const accountKey = (address: Address): ByteString => `a${packHex(address)}`;
-export const slotKey = (address: Address, slot: bigint): ByteString => `s${packHex(address)}${packNumber(slot)}`;
+export const slotsKey = (address: Address): ByteString => `s${packHex(address)}`;
+/** With the length, no key begins with another one. So the old values of each slot are neighbours. */
+export const slotKey = (address: Address, slot: bigint): ByteString => slotsKey(address) + sized(packNumber(slot));
+/** For the key of an account, a slot or a parked transaction. */
+export const addressIn = (key: ByteString): Address => hexOf(key.slice(1, 21));
+/** The place of a transaction in the chain. Places sort in the order of execution. */
+export const placeOf = (block: number, index: number): ByteString => u48(block) + u48(index);
+export const PLACE_BYTES = 12;
+export const AFTER_PLACES = "\xff";
+/** The value of an account or a slot that the transaction at this place has replaced. */
+export const oldValueKey = (key: ByteString, place: ByteString): ByteString => `v${key}${place}`;
+/** With `historyBytes`, the keys that a transaction has changed. */
+export const changedKeysKey = (place: ByteString): ByteString => `u${place}`;
 export const codeKey = (hash: string): ByteString => `c${packHex(hash)}`;
 export const blockKey = (number: number): ByteString => `b${u48(number)}`;
 export const blockNumberKey = (hash: ByteString): ByteString => `n${hash}`;
@@ -69,12 +83,9 @@ export const removedHashKey = (number: number): ByteString => `o${u48(number)}`;
 export const transactionKey = (block: number, index: number): ByteString => `t${u48(block)}${u48(index)}`;
 /** The value is the key of the executed or parked transaction. */
 export const locationKey = (hash: ByteString): ByteString => `h${hash}`;
-/** The values that a transaction has replaced. */
-export const undoKey = (block: number, index: number): ByteString => `u${u48(block)}${u48(index)}`;
 /** Exists if the block has a log of this address. */
 export const logIndexKey = (address: ByteString, block: number): ByteString => `l${address}${u48(block)}`;
 export const parkedKey = (sender: Address, nonce: bigint): ByteString => `p${packHex(sender)}${packNumber(nonce)}`;
 /** The members and users that have sent a parked transaction again. */
 export const repeatersKey = (parked: ByteString): ByteString => `q${parked}`;
-export const senderOfParked = (key: ByteString): Address => hexOf(key.slice(1, 21));
 export const parkedBytesKey = (author: number, holder: string): ByteString => `m${author} ${holder}`;

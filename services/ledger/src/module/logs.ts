@@ -1,9 +1,10 @@
 // eth_getLogs. With addresses it reads the index of their blocks, otherwise every block of the range.
 import { ByteSet, type ByteString, readU48 } from "@quorate/machine";
-import { readBlock, type StoredLog } from "./blocks.ts";
+import { BlockList, watchWork } from "./block-list.ts";
+import { readBlock, readTransaction, type StoredLog } from "./blocks.ts";
 import { packHex } from "./encoding.ts";
 import { errors } from "./errors.ts";
-import { includedIn, logJson } from "./json.ts";
+import { type Included, logJson } from "./json.ts";
 import { type Ledger, logIndexKey } from "./ledger.ts";
 import { addressParameter, hashParameter, isAbsent, listParameter } from "./parameters.ts";
 
@@ -23,7 +24,7 @@ export function findLogs(
   filter: Readonly<Record<string, unknown>>,
   from: number,
   to: number,
-): readonly object[] {
+): readonly object[] | BlockList {
   const addresses = choices(filter["address"], "address", (value, name) => packHex(addressParameter(value, name)));
   const topics = listParameter(filter["topics"] ?? [], "topics", 4).map((topic) =>
     choices(topic, "topics", hashParameter),
@@ -32,16 +33,20 @@ export function findLogs(
     (addresses.size === 0 || addresses.has(log.address)) &&
     topics.length <= log.topics.length &&
     topics.every((wanted, at) => wanted.size === 0 || wanted.has(log.topics[at]!));
-  const { budget } = ledger.context;
-  const [stepsAtStart, bytesAtStart] = [budget.steps, budget.readBytesLeft];
+  const logsOf = (included: Included): object[] =>
+    included.stored.logs.flatMap((log, at) => (matches(log) ? logJson(ledger, included, at) : []));
+  const numbers = blocksToRead(ledger, addresses, from, to);
+  // One block is always returned, because no smaller range would help.
+  if (from === to && numbers.length > 0)
+    return new BlockList(readBlock(ledger, from)!, (included) => logsOf(included).map((log) => JSON.stringify(log)));
+  const hasReadMuch = watchWork(ledger, STEPS_MAX);
   const found: object[] = [];
-  for (const number of blocksToRead(ledger, addresses, from, to)) {
-    // One block is always returned, because no smaller range would help.
-    const hasReadMuch = stepsAtStart - budget.steps > STEPS_MAX || budget.readBytesLeft < bytesAtStart / 2;
-    if (from < to && (found.length > LOGS_MAX || hasReadMuch)) throw errors.tooManyLogs(LOGS_MAX);
-    for (const included of includedIn(ledger, readBlock(ledger, number)!))
-      for (const [at, log] of included.stored.logs.entries())
-        if (matches(log)) found.push(logJson(ledger, included, at));
+  for (const number of numbers) {
+    const block = readBlock(ledger, number)!;
+    for (let index = 0; index < block.count; index++) {
+      if (found.length > LOGS_MAX || hasReadMuch()) throw errors.tooManyLogs(LOGS_MAX);
+      for (const log of logsOf({ block, index, stored: readTransaction(ledger, number, index) })) found.push(log);
+    }
   }
   return found;
 }

@@ -1,6 +1,6 @@
 // Reads the parameters of JSON-RPC. `name` is for the error.
 import type { Address, Hex } from "@quorate/evm";
-import type { ByteString } from "@quorate/machine";
+import { type ByteString, shown } from "@quorate/machine";
 import { packHex } from "./encoding.ts";
 import { errors } from "./errors.ts";
 
@@ -37,6 +37,33 @@ export function objectParameter(value: unknown, name: string): Readonly<Record<s
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw errors.invalidArgument(`${name} must be an object`);
   return value as Record<string, unknown>;
+}
+
+/** An object without other fields than these. A field with the value null counts as absent. */
+export function fieldsParameter<const Field extends string>(
+  value: unknown,
+  name: string,
+  fields: readonly Field[],
+): Readonly<Partial<Record<Field, unknown>>> {
+  const given = Object.entries(objectParameter(value, name)).filter(([, field]) => !isAbsent(field));
+  for (const [field] of given)
+    if (!fields.includes(field as Field)) throw errors.invalidArgument(`${shown(field)} in ${name} is not supported`);
+  return Object.fromEntries(given) as Partial<Record<Field, unknown>>;
+}
+
+export function flagParameter(value: unknown, name: string): boolean {
+  if (!isAbsent(value) && typeof value !== "boolean") throw errors.invalidArgument(`${name} must be true or false`);
+  return value === true;
+}
+
+/** Undefined if the text is not JSON. */
+export function jsonParameter(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
 }
 
 export const isAbsent = (value: unknown): value is null | undefined => value === undefined || value === null;

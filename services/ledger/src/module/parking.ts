@@ -15,7 +15,7 @@ import {
 import { Accounts } from "./accounts.ts";
 import { hexOf, packHex } from "./encoding.ts";
 import { errors } from "./errors.ts";
-import { type Ledger, locationKey, parkedBytesKey, parkedKey, repeatersKey, senderOfParked } from "./ledger.ts";
+import { addressIn, type Ledger, locationKey, parkedBytesKey, parkedKey, repeatersKey } from "./ledger.ts";
 
 /** How far the nonce of a parked transaction may be ahead. */
 export const NONCES_AHEAD_MAX = 1024n;
@@ -116,7 +116,7 @@ function passOn(ledger: Ledger, key: ByteString, parked: Parked, repeaters: read
     { ...parked, owner },
     repeaters.map((each) => (isSame(each, parked) ? { ...each, owner } : each)),
   );
-  const sender = senderOfParked(key);
+  const sender = addressIn(key);
   if (isNext(ledger, key)) wake(ledger, sender, new Accounts(ledger).nonce(sender));
 }
 
@@ -129,7 +129,7 @@ export function withdraw(ledger: Ledger, key: ByteString): void {
 
 /** The keys of the bytes that are parked at the member: all of them, those of the account, and those of the user. */
 function countersOf(key: ByteString, { author, owner }: Sender): readonly ByteString[] {
-  const holders = ["", senderOfParked(key), ...(owner.id === NO_USER ? [] : [String(owner.id)])];
+  const holders = ["", addressIn(key), ...(owner.id === NO_USER ? [] : [String(owner.id)])];
   return holders.map((holder) => parkedBytesKey(author, holder));
 }
 
@@ -142,7 +142,7 @@ function addBytes(ledger: Ledger, key: ByteString, parked: Parked, sign: 1 | -1)
 
 /** Whether the parked transaction with this key has the next nonce of its sender. */
 export function isNext(ledger: Ledger, key: ByteString): boolean {
-  const sender = senderOfParked(key);
+  const sender = addressIn(key);
   return key === parkedKey(sender, new Accounts(ledger).nonce(sender));
 }
 

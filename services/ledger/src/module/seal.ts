@@ -1,5 +1,6 @@
 // Finishes the block of a commit, and removes old history. The transactions have paid the steps for both.
 import { ByteSet, type ByteString, u48 } from "@quorate/machine";
+import { removeOldValues } from "./accounts.ts";
 import {
   emptyBlock,
   type Head,
@@ -10,6 +11,7 @@ import {
   readHead,
   readOpenBlock,
   readTransactions,
+  type StoredBlock,
   type StoredTransaction,
 } from "./blocks.ts";
 import { copyEvents } from "./follows.ts";
@@ -22,21 +24,21 @@ import {
   locationKey,
   logIndexKey,
   OPEN_BLOCK,
+  placeOf,
   recentHashKey,
   removedHashKey,
   transactionKey,
-  undoKey,
 } from "./ledger.ts";
 import { NAMED } from "./stake/records.ts";
 
 /** The kind of the deadline for a block without transactions. */
 export const EMPTY_BLOCK = "ledger.block";
-/** For so long, the state after a block can be read. */
-const STATE_SECONDS = 300;
 /** Keys and fixed fields of the records of a block, a transaction or a log. */
 const OVERHEAD_BYTES = 200;
 /** A commit removes twice as many old transactions as it adds, and so many more. It removes whole blocks. */
 const REMOVED_MIN = 16;
+/** A block with larger records counts as more transactions. */
+const TRANSACTION_BYTES = 4096;
 
 export function openEmptyBlock(ledger: Ledger): void {
   if (readOpenBlock(ledger) === undefined) ledger.set(OPEN_BLOCK, packOpenBlock(emptyBlock(readHead(ledger))));
@@ -51,7 +53,10 @@ export function seal(ledger: Ledger): void {
   const next = blockAfter(parent, ledger.context.time, settings);
   const block = makeBlock(next, parent.hash, open.stateRoot, transactions, settings.stake && NAMED.get(ledger));
   const { number, timestamp, hash } = block;
-  const storedBytes = transactions.reduce((bytes, each) => bytes + receiptBytes(each), block.size + OVERHEAD_BYTES);
+  const storedBytes = transactions.reduce(
+    (bytes, each) => bytes + receiptBytes(each),
+    block.size + open.oldBytes + OVERHEAD_BYTES,
+  );
   ledger.set(OPEN_BLOCK, "");
   ledger.set(blockKey(number), packBlock({ ...block, storedBytes }));
   ledger.set(blockNumberKey(hash), u48(number));
@@ -59,8 +64,10 @@ export function seal(ledger: Ledger): void {
   for (const address of loggingAddresses(transactions)) ledger.set(logIndexKey(address, number), "1");
   const historyBytes = parent.historyBytes + storedBytes;
   const head = { ...parent, number, timestamp, hash, stateRoot: open.stateRoot, historyBytes };
-  const limit = REMOVED_MIN + 2 * open.count;
-  ledger.set(HEAD, packHead(removeBlocks(ledger, removeStates(ledger, head, limit), limit)));
+  ledger.set(
+    HEAD,
+    packHead(removeBlocks(ledger, head, REMOVED_MIN + 2 * weightOf({ count: open.count, storedBytes }))),
+  );
   if (settings.emptyBlockSeconds !== undefined) {
     ledger.records.clearDeadline(EMPTY_BLOCK, "", 1000 * (parent.timestamp + settings.emptyBlockSeconds));
     ledger.records.setDeadline(EMPTY_BLOCK, "", 1000 * (timestamp + settings.emptyBlockSeconds));
@@ -76,36 +83,26 @@ function loggingAddresses(transactions: readonly StoredTransaction[]): Iterable<
   return new ByteSet(transactions.flatMap(({ logs }) => logs.map(({ address }) => address)));
 }
 
-/** Without the undo records of a block, the state before that block cannot be read. */
-function removeStates(ledger: Ledger, head: Head, limit: number): Head {
-  const isHistoryFull = head.historyBytes > ledger.definition.settings.historyBytes;
-  let { firstState } = head;
-  for (let left = limit; left > 0 && firstState < head.number; firstState++) {
-    const { number, timestamp, count } = readBlock(ledger, firstState + 1)!;
-    const isInTheWay = isHistoryFull && firstState < head.firstBlock + limit;
-    if (timestamp > head.timestamp - STATE_SECONDS && !isInTheWay) break;
-    for (let index = 0; index < count; index++) ledger.set(undoKey(number, index), "");
-    left -= 1 + count;
-  }
-  return { ...head, firstState };
-}
+const weightOf = ({ count, storedBytes }: Pick<StoredBlock, "count" | "storedBytes">): number =>
+  Math.max(count, storedBytes / TRANSACTION_BYTES);
 
 function removeBlocks(ledger: Ledger, head: Head, limit: number): Head {
   let { firstBlock, historyBytes } = head;
-  const bytesMax = ledger.definition.settings.historyBytes;
-  for (let left = limit; left > 0 && historyBytes > bytesMax && firstBlock < head.firstState; firstBlock++) {
+  const bytesMax = ledger.definition.settings.historyBytes ?? Number.POSITIVE_INFINITY;
+  for (let left = limit; left > 0 && historyBytes > bytesMax && firstBlock < head.number; firstBlock++) {
     const block = readBlock(ledger, firstBlock)!;
     const transactions = readTransactions(ledger, block);
     for (const [index, { hash }] of transactions.entries()) {
       ledger.set(transactionKey(firstBlock, index), "");
       ledger.set(locationKey(hash), "");
+      removeOldValues(ledger, placeOf(firstBlock, index));
     }
     for (const address of loggingAddresses(transactions)) ledger.set(logIndexKey(address, firstBlock), "");
     ledger.set(blockKey(firstBlock), "");
     ledger.set(blockNumberKey(block.hash), "");
     if (ledger.definition.settings.stake !== undefined) ledger.set(removedHashKey(firstBlock), block.hash);
     historyBytes -= block.storedBytes;
-    left -= 1 + block.count;
+    left -= 1 + weightOf(block);
   }
   return { ...head, firstBlock, historyBytes };
 }

@@ -32,7 +32,7 @@ import { EXECUTION_STEPS_MAX, TRANSACTION_BYTES_MAX } from "./commands.ts";
 import { hashOf, hexOf, packHex, packWord } from "./encoding.ts";
 import { errors } from "./errors.ts";
 import { blockAfter } from "./header.ts";
-import { type Ledger, locationKey, OPEN_BLOCK, parkedKey, transactionKey, undoKey } from "./ledger.ts";
+import { type Ledger, locationKey, OPEN_BLOCK, parkedKey, placeOf, transactionKey } from "./ledger.ts";
 import { dataParameter } from "./parameters.ts";
 import { addRepeater, isNext, NONCES_AHEAD_MAX, park, unpark, wake } from "./parking.ts";
 import { noteEvents } from "./stake/changes.ts";
@@ -157,7 +157,7 @@ function checkFunds(ledger: Ledger, { from, transaction }: Checked): void {
 export function record(ledger: Ledger, head: Head, { raw, hash, from, transaction }: Checked, result: Executed): void {
   const open = readOpenBlock(ledger) ?? emptyBlock(head);
   const { gasUsed, changes, status } = result;
-  const { undo, redo } = applyChanges(ledger, changes);
+  const { redo, oldBytes } = applyChanges(ledger, changes, placeOf(head.number + 1, open.count));
   ledger.charge(0, redo.length);
   unpark(ledger, parkedKey(from, transaction.nonce));
   const key = transactionKey(head.number + 1, open.count);
@@ -177,11 +177,11 @@ export function record(ledger: Ledger, head: Head, { raw, hash, from, transactio
   });
   ledger.set(key, stored);
   ledger.set(locationKey(hash), key);
-  ledger.set(undoKey(head.number + 1, open.count), undo);
   const next = {
     count: open.count + 1,
     gasUsed: open.gasUsed + gasUsed,
     logCount: open.logCount + result.logs.length,
+    oldBytes: open.oldBytes + oldBytes,
     stateRoot: hashOf(open.stateRoot + redo),
   };
   ledger.set(OPEN_BLOCK, packOpenBlock(next));

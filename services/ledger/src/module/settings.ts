@@ -17,8 +17,8 @@ export interface LedgerSettings {
   /** Undefined: all accounts. */
   readonly senders?: readonly Address[] | undefined;
   readonly deployers?: readonly Address[] | undefined;
-  /** Size of the blocks and receipts that the ledger keeps. */
-  readonly historyBytes: number;
+  /** Size of the blocks, receipts and old values that the ledger keeps. Undefined: all. */
+  readonly historyBytes?: number | undefined;
   /** Undefined: an idle ledger makes no blocks. */
   readonly emptyBlockSeconds?: number | undefined;
   /** With stake, the price and the allow-lists above are only the first ones. */

@@ -1,9 +1,10 @@
 // Runs commands of the ledger with the permissions of one client.
 import { setMaxListeners } from "node:events";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Reply } from "@quorate/machine";
 import { Connection, type RouteHost } from "@quorate/server";
 import type { ReadShares } from "./read-shares.ts";
-import { RpcError, rpcErrorOf, SERVER_ERROR } from "./rpc-error.ts";
+import { LIMIT_EXCEEDED, RESPONSE_TOO_LARGE, RpcError, rpcErrorOf, SERVER_ERROR } from "./rpc-error.ts";
 
 const [SEND, PARK, QUERY] = ["ETH.SEND", "PARK", "ETH.QUERY"].map((word) => Buffer.from(word)) as [
   Buffer,
@@ -33,9 +34,18 @@ function nullIfRefused(error: unknown): string {
   throw error;
 }
 
+/** Of the results of all clients that are being read in parts. The HTTP server sends no larger answer. */
+const PARTS_BYTES_MAX = 120 * 1024 * 1024;
+
+/** What the callers of a replica share. */
+export interface Readers {
+  readonly shares: ReadShares;
+  partsBytes: number;
+}
+
 export class Caller {
   readonly #host: RouteHost;
-  readonly #shares: ReadShares;
+  readonly #readers: Readers;
   /** Made when a read must wait: it takes longer than most reads, and each HTTP request has its own caller. */
   #left: AbortController | undefined;
   #isClosed = false;
@@ -43,8 +53,8 @@ export class Caller {
   /** The time that its reads have run. */
   readMs = 0;
 
-  constructor(host: RouteHost, shares: ReadShares, user: string | undefined) {
-    this.#shares = shares;
+  constructor(host: RouteHost, readers: Readers, user: string | undefined) {
+    this.#readers = readers;
     this.#host = host;
     this.user = user;
   }
@@ -78,14 +88,42 @@ export class Caller {
 
   async #read(method: string, parameters: readonly unknown[], stale: boolean): Promise<string> {
     const words = [QUERY, Buffer.from(method), Buffer.from(JSON.stringify(parameters))];
+    const reply = await this.#readOnce(words, stale);
+    return reply.kind === "array" ? await this.#readParts(words, reply) : textIn(reply);
+  }
+
+  /** The replica applies commits between two parts. */
+  async #readParts(words: readonly Uint8Array[], first: Reply): Promise<string> {
+    const readers = this.#readers;
+    let text = "";
+    try {
+      for (let reply = first; ; ) {
+        const [part = "", cursor] = (reply.kind === "array" ? reply.items : [reply]).map(textIn);
+        text += part;
+        readers.partsBytes += part.length;
+        if (text.length > PARTS_BYTES_MAX)
+          throw new RpcError(RESPONSE_TOO_LARGE, "response too large; ask for each transaction of the block");
+        if (readers.partsBytes > PARTS_BYTES_MAX)
+          throw new RpcError(LIMIT_EXCEEDED, "too many large results at once; try again in a moment");
+        if (cursor === undefined) return text;
+        await nextTurn();
+        reply = await this.#readOnce([...words, Buffer.from(cursor)], true);
+      }
+    } finally {
+      readers.partsBytes -= text.length;
+    }
+  }
+
+  async #readOnce(words: readonly Uint8Array[], stale: boolean): Promise<Reply> {
+    const { shares } = this.#readers;
     let usedMs = 0;
     if (this.#isClosed) throw CLOSED;
-    if (!this.#shares.beginNow(this.user)) await this.#awaitShare();
+    if (!shares.beginNow(this.user)) await this.#awaitShare();
     try {
-      return textIn(await this.#run(words, stale, (ms) => (usedMs = ms)));
+      return await this.#run(words, stale, (ms) => (usedMs = ms));
     } finally {
       this.readMs += usedMs;
-      this.#shares.end(this.user, usedMs);
+      shares.end(this.user, usedMs);
     }
   }
 
@@ -93,7 +131,7 @@ export class Caller {
     this.#left ??= new AbortController();
     // Each send of a batch can wait for a read.
     setMaxListeners(0, this.#left.signal);
-    return this.#shares.begin(this.user, this.#left.signal);
+    return this.#readers.shares.begin(this.user, this.#left.signal);
   }
 
   /** Each command has its own connection. In a shared one, a read behind a write would enter the log and run on all replicas. */

@@ -1,7 +1,8 @@
 // Tells waiting clients that this replica has a new block. It reads the ledger only while a client waits.
 import type { RunningReplica } from "@quorate/server";
+import type { HistoryReport } from "../module/queries.ts";
 
-const BLOCK_NUMBER = ["ETH.QUERY", "eth_blockNumber"].map((word) => Buffer.from(word));
+const HISTORY = ["ETH.QUERY", "quorate_getHistory"].map((word) => Buffer.from(word));
 
 export class NewBlocks {
   readonly #replica: RunningReplica;
@@ -18,12 +19,14 @@ export class NewBlocks {
     });
   }
 
-  /** The last block of this replica; undefined while it has no state. */
+  /** Of this replica; undefined while it has no state. */
+  get history(): HistoryReport | undefined {
+    const outcome = this.#replica.readStale(HISTORY);
+    return outcome.kind === "reply" && outcome.reply.kind === "bulk" ? JSON.parse(outcome.reply.value) : undefined;
+  }
+
   get number(): number | undefined {
-    const outcome = this.#replica.readStale(BLOCK_NUMBER);
-    return outcome.kind === "reply" && outcome.reply.kind === "bulk"
-      ? Number(JSON.parse(outcome.reply.value))
-      : undefined;
+    return this.history?.lastBlock;
   }
 
   /** Returns a function that removes the listener. */

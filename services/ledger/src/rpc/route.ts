@@ -37,7 +37,7 @@ export function createRpcRoute(host: RouteHost): Route {
   const { instruments, replica } = host;
   const blocks = new NewBlocks(replica);
   const filters = new Filters();
-  const shares = new ReadShares();
+  const readers = { shares: new ReadShares(), partsBytes: 0 };
   const certificates = new CertificateCollector(replica);
   const total = { bytes: 0, waitingBytes: 0 };
   const sent = instruments.counter(
@@ -46,11 +46,16 @@ export function createRpcRoute(host: RouteHost): Route {
     ["status"],
   );
   instruments.gauge("ledger_block_number", "The last block of the ledger.", (set) => set(blocks.number ?? 0));
+  instruments.gauge(
+    "ledger_history_bytes",
+    "Size of the blocks, receipts and old values that the ledger keeps.",
+    (set) => set(blocks.history?.bytes ?? 0),
+  );
   const count = (status: string): void => sent.inc({ status });
   return {
     path: "/eth",
     open(user, socket) {
-      const caller = new Caller(host, shares, user);
+      const caller = new Caller(host, readers, user);
       const subscriptions = socket && new Subscriptions(socket, caller, blocks);
       return new RpcSession({ host, caller, blocks, filters, certificates, subscriptions, count }, total);
     },

@@ -35,9 +35,15 @@ export class LedgerDriver extends Driver {
   /** Throws the text of an error. */
   // biome-ignore lint/suspicious/noExplicitAny: JSON
   rpc(method: string, ...parameters: readonly unknown[]): any {
-    const reply = this.query(["ETH.QUERY", method, JSON.stringify(parameters)]);
-    if ("kind" in reply && reply.kind === "bulk") return JSON.parse(reply.value);
-    throw new Error("kind" in reply ? printReply(reply) : "a deadline has passed");
+    const words = ["ETH.QUERY", method, JSON.stringify(parameters)];
+    for (let text = "", cursor: string[] = []; ; ) {
+      const reply = this.query([...words, ...cursor]);
+      if (!("kind" in reply)) throw new Error("a deadline has passed");
+      if (reply.kind === "bulk") return JSON.parse(text + reply.value);
+      if (reply.kind !== "array") throw new Error(printReply(reply));
+      const [part, ...next] = reply.items.map((item) => (item.kind === "bulk" ? item.value : ""));
+      [text, cursor] = [text + part, next];
+    }
   }
 
   balance(address: string, block: unknown = "latest"): bigint {

@@ -52,19 +52,6 @@ describe("blocks", () => {
     expect([...seen]).toEqual(["0 0 undefined", "1 10 0x1"]);
   });
 
-  it("the state after each block of the last five minutes can be read", () => {
-    const ledger = new LedgerDriver();
-    for (let block = 1; block <= 4; block++)
-      ledger.send(ledger.alice.sign({ to: COUNTER, value: 1 }), ledger.bob.sign({ to: COUNTER }));
-    expect([0, 1, 2, 3, 4].map((block) => ledger.balance(COUNTER, block))).toEqual([0n, 1n, 2n, 3n, 4n]);
-    expect(ledger.rpc("eth_call", { to: COUNTER }, "0x2")).toBe(word(5));
-    ledger.idle(301_000);
-    ledger.send(ledger.alice.sign({ to: COUNTER, value: 1 }));
-    expect(ledger.balance(COUNTER, 4)).toBe(4n);
-    expect(() => ledger.balance(COUNTER, 3)).toThrow("historical state is not available");
-    expect(() => ledger.balance(COUNTER, 6)).toThrow("header not found");
-  });
-
   it.runIf(atScale("all"))("historyBytes bounds the records, and an old transaction still does not run again", () => {
     const ledger = new LedgerDriver({ historyBytes: 5000 });
     const sent = Array.from({ length: 330 }, () => ledger.alice.sign({ to: COUNTER }));
