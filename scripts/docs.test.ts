@@ -80,6 +80,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/stake.md": ["packages/node/test/cli/stake-page.all.test.ts"],
   "docs/tenants.md": [REDIS_PAGES],
   "docs/tls.md": ["packages/node/test/cli/tls-page.all.test.ts", GUIDES],
+  "docs/traces.md": ["services/ledger/test/programs/tools.all.test.ts"],
   "docs/upgrades.md": ["packages/node/test/levels/upgrade.all.test.ts"],
   "docs/users.md": [REDIS_PAGES],
   "docs/votes.md": ["packages/node/test/cli/votes-docs.all.test.ts"],

@@ -94,8 +94,8 @@ const needs = {
   contracts: () => [CONTRACTS],
   "test:slither": () => [CONTRACTS],
   site: () => [SITE],
-  quorate: () => (usesStake() ? [CONTRACTS] : []),
-  screenshots: () => ["packages/console/test/browser"],
+  quorate: () => (usesStake() || usesStandardContracts() ? [CONTRACTS] : []),
+  screenshots: () => ["packages/console/test/browser", CONTRACTS],
   bench: () => ["bench", ...rest.flatMap((name) => PROGRAMS_OF_BENCHMARKS.get(name) ?? [])],
   example: () => [
     ...lockedFolders("examples").filter((folder) => folder === join("examples", rest[0] ?? "")),
@@ -124,6 +124,11 @@ function usesStake() {
     ["stake", "bridge", "relay", "reconcile"].includes(rest[0]) ||
     (rest[0] === "local" && rest.some((word) => word.startsWith("--candidates")));
   return isNamed || paths.some((path) => statSync(path).isFile() && readFileSync(path, "utf8").includes('"stake"'));
+}
+
+/** Whether the command may create a ledger with the CREATE2 deployer and Multicall3. */
+function usesStandardContracts() {
+  return rest.includes("--standard-contracts") || (rest[0] === "local" && rest.includes("--ledger"));
 }
 
 /** All folders below `parent` that have their own lock file. */
@@ -200,7 +205,8 @@ const folders = [".", ...(needs[task]?.() ?? [])].map((folder) => join(folder));
 for (const folder of folders) installIfMissing(folder);
 const compiles = folders.includes(join(CONTRACTS)) && task !== "check";
 // Each contract takes seconds, and most verbs need only one.
-const contracts = task === "quorate" && !["bridge", "relay"].includes(rest[0]) ? ["Validators"] : [];
+const few = () => [...(usesStake() ? ["Validators"] : []), "Create2Deployer", "Multicall3"];
+const contracts = task === "quorate" && !["bridge", "relay"].includes(rest[0]) ? few() : [];
 const compile = compiles ? [[process.execPath, join(root, CONTRACTS, "compile.mjs"), ...contracts]] : [];
 const waiting = [...compile, ...(await tasks[task]())];
 // npm changes to the root directory. File names in the arguments are relative to INIT_CWD.

@@ -3,7 +3,8 @@ import { RLP } from "@ethereumjs/rlp";
 import { concatBytes } from "@noble/hashes/utils.js";
 import { type Address, fromBigInt, fromHex, keccak, NO_BYTES, toAddress, toHex, wordsIn } from "./bytes.ts";
 import { Code, INIT_CODE_BYTES_MAX } from "./code.ts";
-import type { Frame, Message } from "./frame.ts";
+import { type Frame, type Message, tracedCall } from "./frame.ts";
+import type { Refusal } from "./host.ts";
 import { CODE_BYTES_PER_STEP, type OpenAccount } from "./journal.ts";
 import { precompileAt } from "./precompiles/index.ts";
 
@@ -32,12 +33,20 @@ function takeGas(frame: Frame, wanted: number): number {
   return gas;
 }
 
-export function call(frame: Frame, kind: "call" | "code" | "delegate" | "static"): Message | undefined {
+function refuse(frame: Frame, message: Message, refusal: Refusal): undefined {
+  const { tracer } = frame.environment;
+  tracer?.enter?.(tracedCall(message));
+  tracer?.exit?.(refusal, message.gas, NO_BYTES);
+  frame.gas += message.gas;
+  return frame.push(0n);
+}
+
+export function call(frame: Frame, type: "CALL" | "CALLCODE" | "DELEGATECALL" | "STATICCALL"): Message | undefined {
   const { journal } = frame.environment;
   const { caller, self, depth, isStatic } = frame.message;
   const wanted = frame.popNumber();
   const address = toAddress(frame.pop());
-  const value = kind === "call" || kind === "code" ? frame.pop() : 0n;
+  const value = type === "CALL" || type === "CALLCODE" ? frame.pop() : 0n;
   const [inputAt, inputLength] = [frame.popNumber(), frame.popNumber()];
   frame.expand(inputAt, inputLength);
   frame.returnArea = frame.popArea();
@@ -45,29 +54,27 @@ export function call(frame: Frame, kind: "call" | "code" | "delegate" | "static"
   let code = journal.code(target);
   if (code.delegate !== undefined) code = journal.code(access(frame, code.delegate));
   if (value > 0n) {
-    if (kind === "call") frame.checkWritable();
-    frame.charge(VALUE_GAS + (kind === "call" && target.isEmpty ? NEW_ACCOUNT_GAS : 0));
+    if (type === "CALL") frame.checkWritable();
+    frame.charge(VALUE_GAS + (type === "CALL" && target.isEmpty ? NEW_ACCOUNT_GAS : 0));
   }
   const stipend = value > 0n ? STIPEND : 0;
   frame.returnData = NO_BYTES;
-  if (depth === DEPTH_MAX || self.balance < value) {
-    frame.gas += stipend;
-    return frame.push(0n);
-  }
-  const changesSelf = kind === "call" || kind === "static";
-  return {
-    kind: "call",
-    caller: kind === "delegate" ? caller : self,
+  const changesSelf = type === "CALL" || type === "STATICCALL";
+  const message = {
+    type,
+    caller: type === "DELEGATECALL" ? caller : self,
     self: changesSelf ? target : self,
     target,
     code,
     input: frame.area(inputAt, inputLength),
-    value: kind === "delegate" ? frame.message.value : value,
+    value: type === "DELEGATECALL" ? frame.message.value : value,
     movesValue: changesSelf,
-    isStatic: isStatic || kind === "static",
+    isStatic: isStatic || type === "STATICCALL",
     depth: depth + 1,
     gas: takeGas(frame, wanted) + stipend,
   };
+  if (depth === DEPTH_MAX) return refuse(frame, message, "call-depth");
+  return self.balance < value ? refuse(frame, message, "insufficient-balance") : message;
 }
 
 export function create(frame: Frame, hasSalt: boolean): Message | undefined {
@@ -81,14 +88,11 @@ export function create(frame: Frame, hasSalt: boolean): Message | undefined {
   frame.charge((hasSalt ? 8 : 2) * wordsIn(code.length));
   meter.spend((2 * code.length) / CODE_BYTES_PER_STEP);
   frame.returnData = NO_BYTES;
-  if (depth === DEPTH_MAX || self.balance < value || self.nonce === NONCE_MAX) return frame.push(0n);
   const created = journal.account(
     salt === undefined ? createdAddress(self.address, self.nonce) : saltedAddress(self.address, salt, code),
   );
-  journal.set(self, "nonce", self.nonce + 1n);
-  journal.set(created, "isWarm", true);
-  return {
-    kind: "create",
+  const message: Message = {
+    type: hasSalt ? "CREATE2" : "CREATE",
     caller: self,
     self: created,
     target: created,
@@ -100,6 +104,12 @@ export function create(frame: Frame, hasSalt: boolean): Message | undefined {
     depth: depth + 1,
     gas: takeGas(frame, frame.gas),
   };
+  if (depth === DEPTH_MAX) return refuse(frame, message, "call-depth");
+  if (self.balance < value) return refuse(frame, message, "insufficient-balance");
+  if (self.nonce === NONCE_MAX) return refuse(frame, message, "nonce-overflow");
+  journal.set(self, "nonce", self.nonce + 1n);
+  journal.set(created, "isWarm", true);
+  return message;
 }
 
 /** The address of the contract that a transaction or CREATE makes. */
@@ -113,11 +123,14 @@ function saltedAddress(creator: Address, salt: bigint, code: Uint8Array): Addres
 
 /** Removes the account only if this transaction has created it (EIP-6780). */
 export function selfDestruct(frame: Frame): undefined {
-  const { journal } = frame.environment;
+  const { journal, tracer } = frame.environment;
   const { self } = frame.message;
   frame.checkWritable();
   const heir = access(frame, toAddress(frame.pop()), 0);
   if (self.balance > 0n && heir.isEmpty) frame.charge(NEW_ACCOUNT_GAS);
+  const [from, to] = [self.address, heir.address];
+  tracer?.enter?.({ type: "SELFDESTRUCT", from, to, value: self.balance, gas: 0, input: NO_BYTES });
+  tracer?.exit?.("success", 0, NO_BYTES);
   journal.transfer(self, heir, self.balance);
   if (self.isCreated) {
     journal.set(self, "balance", 0n);

@@ -27,7 +27,7 @@ export function execute(
   state: WorldState,
   options: ExecuteOptions = {},
 ): Executed | Invalid {
-  const { recover = recoverKey, usesCancun = false } = options;
+  const { recover = recoverKey, usesCancun = false, tracer } = options;
   const meter = new Meter(options);
   const journal = new Journal(state, meter);
   const origin = journal.account(from);
@@ -39,7 +39,7 @@ export function execute(
   const { gas, maxFeePerGas, maxPriorityFeePerGas } = transaction;
   const offered = block.baseFee + maxPriorityFeePerGas;
   const gasPrice = offered < maxFeePerGas ? offered : maxFeePerGas;
-  const environment = { block, state, journal, meter, origin, gasPrice, recover, usesCancun };
+  const environment = { block, state, journal, meter, origin, gasPrice, recover, usesCancun, tracer };
   const target = journal.account(transaction.to ?? createdAddress(from, origin.nonce));
   const coinbase = journal.account(block.coinbase);
   origin.balance -= BigInt(gas) * gasPrice;
@@ -162,7 +162,7 @@ function messageOf(
     code = journal.code(delegate);
   }
   return {
-    kind: isCall ? "call" : "create",
+    type: isCall ? "CALL" : "CREATE",
     caller: origin,
     self: target,
     target,

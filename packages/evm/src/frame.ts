@@ -1,7 +1,7 @@
 // One call of a contract: its stack, memory and gas.
 import { NO_BYTES, viewOf, wordsIn } from "./bytes.ts";
 import type { Code } from "./code.ts";
-import type { Block, Status, WorldState } from "./host.ts";
+import type { Block, CallType, Status, TracedCall, Tracer, WorldState } from "./host.ts";
 import type { Journal, OpenAccount } from "./journal.ts";
 import { Halted, type Meter } from "./meter.ts";
 import type { RecoverKey } from "./signature.ts";
@@ -16,10 +16,11 @@ export interface Environment {
   readonly gasPrice: bigint;
   readonly recover: RecoverKey;
   readonly usesCancun: boolean;
+  readonly tracer: Tracer | undefined;
 }
 
 export interface Message {
-  readonly kind: "call" | "create";
+  readonly type: CallType;
   readonly caller: OpenAccount;
   /** The owner of the storage. */
   readonly self: OpenAccount;
@@ -33,6 +34,14 @@ export interface Message {
   readonly isStatic: boolean;
   readonly depth: number;
   readonly gas: number;
+}
+
+export const isCreation = ({ type }: Pick<Message, "type">): boolean => type === "CREATE" || type === "CREATE2";
+
+export function tracedCall(message: Message): TracedCall {
+  const { type, caller, self, target, code, value, gas } = message;
+  const from = (type === "DELEGATECALL" ? self : caller).address;
+  return { type, from, to: target.address, value, gas, input: isCreation(message) ? code.bytes : message.input };
 }
 
 const NO_VIEW = viewOf(NO_BYTES);
@@ -67,6 +76,10 @@ export class Frame {
     this.message = message;
     this.savepoint = environment.journal.savepoint;
     this.gas = message.gas;
+  }
+
+  get refund(): number {
+    return this.environment.journal.gas.refund;
   }
 
   pop(): bigint {

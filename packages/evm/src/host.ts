@@ -41,6 +41,7 @@ export interface ExecuteOptions {
   readonly onSteps?: (steps: number) => void;
   /** For `eth_call`: the nonce is not checked, and the sender may be a contract. */
   readonly isSimulation?: boolean;
+  readonly tracer?: Tracer | undefined;
   /** For tests only: most of the official state tests have no results for Osaka. */
   readonly usesCancun?: boolean;
 }
@@ -75,6 +76,50 @@ export type Halt =
   | "precompile-failed";
 
 export type Status = "success" | "revert" | Halt;
+
+export type CallType = "CALL" | "CALLCODE" | "DELEGATECALL" | "STATICCALL" | "CREATE" | "CREATE2" | "SELFDESTRUCT";
+
+/** Why a call or a creation has not begun. Its caller keeps the gas. */
+export type Refusal = "call-depth" | "insufficient-balance" | "nonce-overflow";
+
+export interface TracedCall {
+  readonly type: CallType;
+  readonly from: Address;
+  readonly to: Address;
+  readonly value: bigint;
+  readonly gas: number;
+  /** For a creation, its code. */
+  readonly input: Uint8Array;
+}
+
+/** The registers of a running call. `stack` is valid below `height`, and `memory` below `size`. */
+export interface Registers {
+  readonly pc: number;
+  readonly gas: number;
+  readonly stack: readonly bigint[];
+  readonly height: number;
+  readonly memory: Uint8Array;
+  readonly size: number;
+  readonly returnData: Uint8Array;
+  /** Of the transaction so far. */
+  readonly refund: number;
+  /** Undefined while the call runs. */
+  readonly status: Status | undefined;
+  /** `self` owns the storage. */
+  readonly message: { readonly code: Code; readonly depth: number; readonly self: { readonly address: Address } };
+}
+
+/** A tracer changes neither the result nor the steps. Bytes are valid only during a hook. Exceptions pass through `execute`. */
+export interface Tracer {
+  enter?(call: TracedCall): void;
+  /** Ends the innermost call. */
+  exit?(status: Status | Refusal, gasLeft: number, output: Uint8Array): void;
+  log?(log: Log): void;
+  /** Before each opcode. */
+  step?(registers: Registers): void;
+  /** After the last opcode of a call, before a creation pays for its code. */
+  stop?(): void;
+}
 
 export interface Executed {
   readonly kind: "executed";

@@ -27,9 +27,15 @@ export type {
   Invalid,
   InvalidReason,
   Log,
+  Refusal,
+  Registers,
   Status,
+  TracedCall,
+  Tracer,
   WorldState,
 } from "./host.ts";
+export { GAS, OPCODES } from "./opcodes.ts";
+export { precompileAt } from "./precompiles/index.ts";
 export { rlpView } from "./rlp.ts";
 export { type RecoverKey, recoverKey, unlessRefused } from "./signature.ts";
 export { encodeTransaction, Signer } from "./signer.ts";

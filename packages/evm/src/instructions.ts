@@ -142,10 +142,10 @@ const BY_NAME: Readonly<Record<string, Instruction>> = {
   LOG4: (frame) => log(frame, 4),
   CREATE: (frame) => create(frame, false),
   CREATE2: (frame) => create(frame, true),
-  CALL: (frame) => call(frame, "call"),
-  CALLCODE: (frame) => call(frame, "code"),
-  DELEGATECALL: (frame) => call(frame, "delegate"),
-  STATICCALL: (frame) => call(frame, "static"),
+  CALL: (frame) => call(frame, "CALL"),
+  CALLCODE: (frame) => call(frame, "CALLCODE"),
+  DELEGATECALL: (frame) => call(frame, "DELEGATECALL"),
+  STATICCALL: (frame) => call(frame, "STATICCALL"),
   RETURN: (frame) => frame.end("success", frame.popArea()),
   REVERT: (frame) => frame.end("revert", frame.popArea()),
   SELFDESTRUCT: selfDestruct,
@@ -191,14 +191,16 @@ function copy(frame: Frame, source: Uint8Array): undefined {
 }
 
 function log(frame: Frame, topicCount: number): undefined {
-  const { journal, meter } = frame.environment;
+  const { journal, meter, tracer } = frame.environment;
   frame.checkWritable();
   const data = frame.popArea();
   frame.charge(8 * data.length);
   meter.spend(LOG_STEPS + data.length / LOG_BYTES_PER_STEP + KECCAK_BLOCK_STEPS * (topicCount + 1));
   const topics: bigint[] = [];
   while (topics.length < topicCount) topics.push(frame.pop());
-  journal.log({ address: frame.message.self.address, topics, data: data.slice() });
+  const made = { address: frame.message.self.address, topics, data: data.slice() };
+  journal.log(made);
+  tracer?.log?.(made);
 }
 
 /** Gas and refunds follow EIP-2200, EIP-2929 and EIP-3529. */

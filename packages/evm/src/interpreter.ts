@@ -9,11 +9,18 @@ const WORD_COUNT = WORD_MAX + 1n;
 /** Runs until the frame ends, or until it calls a contract: then it returns the message. May throw `Halted`. */
 export function interpret(frame: Frame): Message | undefined {
   const { stack } = frame;
-  const { meter } = frame.environment;
+  const { meter, tracer } = frame.environment;
   const { code } = frame.message;
   const { bytes, operands, targets } = code;
   let { pc, height, gas } = frame;
+  const isStepping = tracer?.step !== undefined && bytes.length > 0;
   for (;;) {
+    if (isStepping) {
+      frame.pc = pc;
+      frame.height = height;
+      frame.gas = gas;
+      tracer.step!(frame);
+    }
     const opcode = pc < bytes.length ? bytes[pc]! : 0;
     pc++;
     if ((gas -= GAS[opcode]!) < 0) return frame.end("out-of-gas");

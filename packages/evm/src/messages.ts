@@ -1,7 +1,7 @@
 // Runs a message and all its nested calls. The frames are in an array: 1,024 recursive calls could overflow JavaScript's stack,
 // at a depth that differs between processes.
 import { CODE_BYTES_MAX } from "./code.ts";
-import { type Environment, Frame, type Message } from "./frame.ts";
+import { type Environment, Frame, isCreation, type Message, tracedCall } from "./frame.ts";
 import { interpret } from "./interpreter.ts";
 import { Halted } from "./meter.ts";
 import { precompileAt } from "./precompiles/index.ts";
@@ -12,6 +12,7 @@ const RESERVED_FIRST_BYTE = 0xef;
 
 /** Returns the ended frame of the message. */
 export function runMessage(environment: Environment, message: Message): Frame {
+  const { tracer } = environment;
   const callers: Frame[] = [];
   let frame = begin(environment, message);
   for (;;) {
@@ -21,8 +22,10 @@ export function runMessage(environment: Environment, message: Message): Frame {
       frame = begin(environment, inner);
       continue;
     }
-    if (frame.status === "success" && frame.message.kind === "create") depositCode(frame);
+    tracer?.stop?.();
+    if (frame.status === "success" && isCreation(frame.message)) depositCode(frame);
     if (frame.status !== "success") environment.journal.rollback(frame.savepoint);
+    tracer?.exit?.(frame.status!, frame.gas, frame.output);
     const caller = callers.pop();
     if (caller === undefined) return frame;
     resume(caller, frame);
@@ -31,10 +34,11 @@ export function runMessage(environment: Environment, message: Message): Frame {
 }
 
 function begin(environment: Environment, message: Message): Frame {
-  const { journal } = environment;
-  const { kind, caller, self, value } = message;
+  const { journal, tracer } = environment;
+  const { caller, self, value } = message;
+  tracer?.enter?.(tracedCall(message));
   const frame = new Frame(environment, message);
-  if (kind === "create") {
+  if (isCreation(message)) {
     if (journal.isOccupied(self)) frame.end("address-collision");
     journal.set(self, "nonce", 1n);
     journal.set(self, "isCreated", true);
@@ -71,8 +75,8 @@ function resume(caller: Frame, { status, gas, output, message }: Frame): undefin
   // No contract may continue, or its result would depend on the limit.
   if (status === "out-of-steps") return caller.end(status);
   caller.gas += gas;
-  if (message.kind === "create" && status === "success") return caller.push(message.self.word);
+  if (isCreation(message) && status === "success") return caller.push(message.self.word);
   caller.returnData = output;
-  if (message.kind === "call") caller.returnArea.set(output.subarray(0, caller.returnArea.length));
+  if (!isCreation(message)) caller.returnArea.set(output.subarray(0, caller.returnArea.length));
   caller.push(status === "success" ? 1n : 0n);
 }

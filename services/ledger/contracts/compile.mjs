@@ -13,6 +13,24 @@ const ARTIFACTS = join(HERE, "..", "artifacts");
 const CACHE = join(HERE, "node_modules", ".cache");
 const NAMES = ["Validators", "Governance", "LightClient", "Gateway", "TokenVault", "BridgedToken", "MedianOracle"];
 
+/** Contracts of others that Ethereum's tools expect, as their creation code. Each constructor only returns the bytes after itself. */
+const PUBLISHED = {
+  Multicall3: () => ({
+    bytecode: require(join(HERE, "node_modules/viem/_cjs/constants/contracts.js")).multicall3Bytecode,
+    start: 32,
+  }),
+  // Safe's factory is a copy of the CREATE2 deployer at another address.
+  Create2Deployer() {
+    const { transaction } = require("@safe-global/safe-singleton-factory/artifacts/1/deployment.json");
+    return { bytecode: require("viem").parseTransaction(transaction).data, start: 14 };
+  },
+};
+
+function published(name) {
+  const { bytecode, start } = PUBLISHED[name]();
+  return { abi: [], bytecode, deployedBytecode: `0x${bytecode.slice(2 + 2 * start)}` };
+}
+
 const read = (path) => readFileSync(path, "utf8");
 
 /** The contract `name` of a source, which may import the files of this folder and of OpenZeppelin. */
@@ -38,7 +56,9 @@ export function artifactOf(name, source) {
   const path = source === undefined ? join(ARTIFACTS, `${name}.json`) : join(CACHE, `${sourceHash}-${name}.json`);
   const kept = existsSync(path) ? JSON.parse(read(path)) : undefined;
   if (kept?.sourceHash === sourceHash) return kept;
-  const artifact = { ...compile(name, source ?? read(join(HERE, `${name}.sol`))), sourceHash };
+  const isPublished = source === undefined && name in PUBLISHED;
+  const made = isPublished ? published(name) : compile(name, source ?? read(join(HERE, `${name}.sol`)));
+  const artifact = { ...made, sourceHash };
   mkdirSync(dirname(path), { recursive: true });
   // Another process may read the file meanwhile.
   writeFileSync(`${path}.${process.pid}`, JSON.stringify(artifact));
@@ -47,4 +67,5 @@ export function artifactOf(name, source) {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url))
-  for (const name of process.argv.length > 2 ? process.argv.slice(2) : NAMES) artifactOf(name);
+  for (const name of process.argv.length > 2 ? process.argv.slice(2) : [...NAMES, ...Object.keys(PUBLISHED)])
+    artifactOf(name);

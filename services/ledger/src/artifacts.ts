@@ -15,10 +15,20 @@ export interface Artifact {
 }
 
 /** A release contains the compiled contracts. In the repository, `scripts/ensure.mjs` compiles them on first use. */
-export function readArtifact(name: "Validators" | "Gateway" | "LightClient" | "TokenVault"): Artifact {
+export function readArtifact(
+  name: "Validators" | "Gateway" | "LightClient" | "TokenVault" | "Create2Deployer" | "Multicall3",
+): Artifact {
   const path = unlessRefused(() => createRequire(import.meta.url).resolve(`@quorate/ledger/artifacts/${name}.json`));
   if (path !== undefined && existsSync(path)) return JSON.parse(readFileSync(path, "utf8"));
   throw new ConfigurationError(`the contract ${name} is not compiled`, ["run npm run contracts"]);
+}
+
+/** Allocations for the contracts that Ethereum's tools expect at these addresses. */
+export function standardContracts(): Readonly<Record<Hex, { readonly code: Hex }>> {
+  return {
+    "0x4e59b44847b379578588920ca78fbf26c0b4956c": { code: readArtifact("Create2Deployer").deployedBytecode },
+    "0xca11bde05977b3631167028862be2a173976ca11": { code: readArtifact("Multicall3").deployedBytecode },
+  };
 }
 
 export interface ContractError {

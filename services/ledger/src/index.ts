@@ -1,9 +1,16 @@
 // The ledger service. A replica loads the EVM only if the genesis has a ledger.
 import type { Service } from "@quorate/server";
-import { DEVELOPMENT_LEDGER, readSettings, stakeIn } from "./genesis.ts";
+import { DEVELOPMENT_LEDGER, type LedgerGenesis, readSettings, stakeIn } from "./genesis.ts";
 import { absentLedger } from "./module/commands.ts";
 
 export { DEVELOPMENT_LEDGER, DEVELOPMENT_MNEMONIC, developmentStake, type LedgerGenesis } from "./genesis.ts";
+
+/** Adds the CREATE2 deployer and Multicall3 to the genesis data of a ledger. */
+export async function withStandardContracts(data: unknown): Promise<object> {
+  const { standardContracts } = await import("./artifacts.ts");
+  const { allocations } = (data ?? {}) as Partial<LedgerGenesis>;
+  return { ...(data as object), allocations: { ...standardContracts(), ...allocations } };
+}
 
 export const ledgerService: Service<"ledger"> = {
   name: "ledger",

@@ -35,6 +35,12 @@ it("local --ledger starts four Byzantine-tolerant replicas, and shows their URLs
     expect(text).toContain(words);
   await waitUntil(() => rpc(url, "eth_chainId").then(Boolean, () => false), "the server");
   expect(BigInt(await rpc(url, "eth_getBalance", ACCOUNTS[9]))).toBe(10n ** 22n);
+  const deployer = await rpc(url, "eth_getCode", "0x4e59b44847b379578588920cA78FbF26c0B4956C");
+  expect(await rpc(url, "web3_sha3", deployer)).toBe(
+    "0x2fa86add0aed31f33a762c9d88e807c475bd51d0f52bd0955754b2608f7e4989",
+  );
+  const getChainId = { to: "0xcA11bde05977b3631167028862bE2a173976CA11", data: "0x3408e470" };
+  expect(await rpc(url, "eth_call", getChainId)).toBe(word(1337));
 });
 
 it("init refuses invalid settings of a ledger, and names the field", async () => {

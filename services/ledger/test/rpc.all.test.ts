@@ -108,6 +108,7 @@ it("errors have the codes and words of geth", async () => {
       request("eth_estimateGas", [{ to: REVERTER, data: reason }]),
       { code: 3, message: "execution reverted: no", data: reason },
     ],
+    [request("eth_newBlockFilter", [{}]), { code: -32602, message: "too many arguments, want at most 0" }],
     [request("eth_getFilterChanges", ["0x1"]), { code: -32000, message: "filter not found" }],
   ];
   for (const [body, error] of cases) expect(await (await post(url, body)).json()).toMatchObject({ error });
@@ -126,6 +127,7 @@ it("subscriptions and filters get each block and each matching log once", async 
   await waitUntil(() => messages.length === 2, "the subscriptions");
   const [heads, logs] = messages.map(({ result }) => result);
   const [blockFilter, logFilter] = [await rpc(url, "eth_newBlockFilter"), await rpc(url, "eth_newFilter", filter)];
+  const pendingFilter = await rpc(url, "eth_newPendingTransactionFilter");
   const hashes = [];
   for (let at = 0; at < 6; at++)
     hashes.push(
@@ -139,6 +141,8 @@ it("subscriptions and filters get each block and each matching log once", async 
   expect(await rpc(url, "eth_getFilterChanges", blockFilter)).toEqual(hashes);
   expect(await rpc(url, "eth_getFilterChanges", logFilter)).toEqual(resultsOf(logs));
   expect(await rpc(url, "eth_getFilterChanges", logFilter)).toEqual([]);
+  const { transactions } = await rpc(url, "eth_getBlockByHash", hashes[5]);
+  expect((await rpc(url, "eth_getFilterChanges", pendingFilter)).slice(5)).toEqual(transactions);
   expect(await rpc(url, "eth_uninstallFilter", logFilter)).toBe(true);
   for (let id = 0; id < 1000; id++) socket.send(JSON.stringify(request("eth_blockNumber", [], id)));
   await waitUntil(() => messages.length === 1011, "the answers to more requests than the server reads at once");
@@ -147,13 +151,15 @@ it("subscriptions and filters get each block and each matching log once", async 
 it("beyond the memory for waiting requests, batches are refused and other clients get answers", async () => {
   const { url } = await start();
   const { socket, messages } = await openSocket(url);
-  // It waits for a nonce, and keeps its parameters meanwhile.
+  // It waits for a nonce, and keeps its fields meanwhile.
   const { raw } = new Wallet(1).sign({ nonce: 1, to: COUNTER });
-  const heavy = JSON.stringify([request("eth_sendRawTransactionSync", [raw, 20_000, new Array(250_000).fill({})])]);
+  const heavy = JSON.stringify([
+    { ...request("eth_sendRawTransactionSync", [raw, 20_000]), padding: new Array(250_000).fill({}) },
+  ]);
   for (let at = 0; at < 2; at++) socket.send(heavy);
   await waitUntil(() => messages.length === 1, "the refusal");
   expect(messages).toMatchObject([{ id: null, error: { code: -32005 } }]);
-  const batch = new Array(1000).fill({ id: 1, method: "eth_accounts", params: new Array(16).fill(0) });
+  const batch = new Array(1000).fill({ id: 1, method: "eth_accounts", params: new Array(16).fill(null) });
   expect(await (await post(url, batch)).json()).toMatchObject({ error: { code: -32005 } });
   await rpc(url, "eth_sendRawTransaction", new Wallet(1).sign({ to: COUNTER }).raw);
   await waitUntil(() => messages.length === 2, "the receipt");

@@ -34,6 +34,18 @@ export interface Receipt {
   readonly revertReason?: string;
 }
 
+/** A call inside a transaction, from geth's `callTracer`. */
+export interface InnerCall {
+  readonly type: string;
+  readonly to?: string;
+  readonly value?: string;
+  readonly input: string;
+  readonly output?: string;
+  readonly gasUsed: string;
+  readonly error?: string;
+  readonly calls?: readonly InnerCall[];
+}
+
 type Call = readonly [method: string, ...parameters: readonly unknown[]];
 
 /** Sends one batch, and returns the results in order. */
@@ -48,6 +60,22 @@ export async function read<T extends readonly unknown[]>(...calls: readonly Call
 /** Undefined if the ledger has no stake. */
 export async function readStake<Stake>(): Promise<Stake | undefined> {
   return (await request<{ result?: Stake }>("eth", { jsonrpc: "2.0", id: 1, method: "quorate_getStake" })).result;
+}
+
+let lastTrace: { readonly hash: string; readonly result: InnerCall | string } | undefined;
+
+/** The calls of an executed transaction, or why the replica has not traced it. A trace never changes, so a refresh keeps it. */
+export async function readCalls(hash: string): Promise<InnerCall | string> {
+  if (lastTrace?.hash === hash) return lastTrace.result;
+  const body = { jsonrpc: "2.0", id: 1, method: "debug_traceTransaction", params: [hash, { tracer: "callTracer" }] };
+  const { result, error } = await request<{ result?: InnerCall; error?: { code: number; message: string } }>(
+    "eth",
+    body,
+  );
+  // An internal error passes.
+  if (error?.code === -32603) return error.message;
+  lastTrace = { hash, result: result ?? error!.message };
+  return lastTrace.result;
 }
 
 export const hexOf = (number: number): string => `0x${number.toString(16)}`;

@@ -5,7 +5,8 @@ import { useEffect } from "preact/hooks";
 import { RequestError } from "../cluster/api.ts";
 import { t } from "../preferences.ts";
 import { linkTo, query } from "../route.ts";
-import { type Block, hexOf, type Receipt, read, readStake, type Transaction } from "./chain.ts";
+import { Calls } from "./calls.tsx";
+import { type Block, hexOf, type Receipt, read, readCalls, readStake, type Transaction } from "./chain.ts";
 import { type Stake, Validators } from "./validators.tsx";
 import { AddressView, BlockList, BlockView, TransactionView } from "./views.tsx";
 
@@ -39,7 +40,13 @@ async function load(find: string): Promise<ComponentChildren> {
       ["getTransactionByHash", find],
       ["getTransactionReceipt", find],
     );
-    if (transaction !== null) return <TransactionView transaction={transaction} receipt={receipt} />;
+    if (transaction !== null)
+      return (
+        <>
+          <TransactionView transaction={transaction} receipt={receipt} />
+          {receipt !== null && <Calls root={await readCalls(find)} />}
+        </>
+      );
   } else if (!/^\d{1,14}$/.test(find)) return undefined;
   const [block] = await read<[Block<Transaction> | null]>(
     isHash ? ["getBlockByHash", find, true] : ["getBlockByNumber", hexOf(Number(find)), true],

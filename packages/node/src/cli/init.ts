@@ -43,6 +43,7 @@ export function addInit(program: Command, context: Context): void {
     .description("create the keys, the genesis and the configuration of a new cluster");
   withClusterOptions(command)
     .option("--ledger <file>", "add a ledger with the chain id and the allocations of this JSON file", text)
+    .option("--standard-contracts", "with --ledger: add the CREATE2 deployer and Multicall3 at their usual addresses")
     .addHelpText(
       "after",
       `
@@ -72,8 +73,8 @@ Examples:
   quorate init --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster --secure
   quorate start --config cluster/a/${CONFIG_FILE}`,
     )
-    .action(async ({ ledger, ...options }) =>
-      createCluster(options, context, { services: await servicesWithLedger(ledger) }),
+    .action(async ({ ledger, standardContracts, ...options }) =>
+      createCluster(options, context, { services: await servicesWithLedger(ledger, standardContracts) }),
     );
 }
 

@@ -110,7 +110,7 @@ Examples:
         const services =
           options.candidates === undefined
             ? await servicesWithLedger(ledger)
-            : servicesWithCandidates(ledger, options.candidates, options.replicas);
+            : await servicesWithCandidates(ledger, options.candidates, options.replicas);
         const cluster = await openLocalCluster({ ...options, directory, services: withChainId(services, chainId) });
         await checkPorts(cluster.members);
         const show = (running: RunningCluster) =>

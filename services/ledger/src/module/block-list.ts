@@ -33,7 +33,7 @@ export class BlockList {
   readonly #start: string;
   readonly #end: string;
 
-  /** The items are JSON. With `within`, the result is that object, whose last field is an empty array for the items. */
+  /** The items are JSON whose steps are paid. With `within`, the result is that object, whose last field is an empty array for the items. */
   constructor(block: StoredBlock, itemsOf: (included: Included) => readonly string[], within?: object) {
     this.#block = block;
     this.#itemsOf = itemsOf;
@@ -50,7 +50,6 @@ export class BlockList {
     for (; index < block.count; index++) {
       if (isEnough()) return { text, cursor: `${block.number}-${index}-${Number(hasItems)}` };
       for (const item of this.#itemsOf({ block, index, stored: readTransaction(ledger, block.number, index) })) {
-        ledger.charge(0, item.length);
         text += hasItems ? `,${item}` : item;
         hasItems = true;
       }

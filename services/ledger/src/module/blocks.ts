@@ -1,5 +1,7 @@
 // The records of blocks and of executed transactions.
-import { type ByteString, sized, Unpacker, varint } from "@quorate/machine";
+import type { Log } from "@quorate/evm";
+import { type ByteString, byteString, sized, Unpacker, varint } from "@quorate/machine";
+import { packHex, packWord } from "./encoding.ts";
 import { blockKey, HEAD, type Ledger, OPEN_BLOCK, transactionKey } from "./ledger.ts";
 
 /** The last finished block, and the extent of the history. */
@@ -99,6 +101,10 @@ const TRANSACTION_LAYOUT = new Layout<Omit<StoredTransaction, "logs">>(
 export const packHead = (head: Head): ByteString => HEAD_LAYOUT.pack(head);
 export const packOpenBlock = (block: OpenBlock): ByteString => OPEN_LAYOUT.pack(block);
 export const packBlock = (block: StoredBlock): ByteString => BLOCK_LAYOUT.pack(block);
+
+export function storedLog({ address, topics, data }: Log): StoredLog {
+  return { address: packHex(address), topics: topics.map(packWord), data: byteString(data) };
+}
 
 export function packTransaction(transaction: StoredTransaction): ByteString {
   let record = TRANSACTION_LAYOUT.pack(transaction);

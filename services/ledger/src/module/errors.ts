@@ -15,6 +15,11 @@ const WORDS = {
   tooManyFollows: "ETHLIMIT at most {0} follows are allowed, and {1} for one address; remove one with ETH.UNFOLLOW",
   tooManyOwnFollows:
     "ETHLIMIT a user may have at most {0} follows, and {1} for one address; remove one with ETH.UNFOLLOW",
+  resultTooLarge:
+    "ETHLIMIT the result exceeds {0} bytes; for a trace, use disableStack, disableStorage, limit, onlyTopCall or disableCode",
+  simulationTooLong: "ETHLIMIT a simulation has at most {0} blocks and {1} calls",
+  unknownTransaction: "ETH transaction not found",
+  replayDiffers: "ETH the transaction {0} cannot be traced: its replay differs from its receipt",
   reverted: "REVERTED execution reverted with the data {0}",
   halted: "ETH execution failed: {0}",
   estimateFailed: "ETH gas required exceeds allowance ({0})",

@@ -42,9 +42,7 @@ const COMMANDS: Readonly<Record<Verb, (ledger: Ledger, args: Arguments) => Reply
     if (options.length > 0 && (options.length !== 2 || word(options[0]) !== "from")) throw syntaxError();
     ledger.charge(0, 2 * data!.length);
     const block = blockAfter(readHead(ledger), ledger.context.now, ledger.definition.settings);
-    return bulk(
-      new Simulation(ledger, { accounts: new Accounts(ledger), block }, { to, data, from: options[1] }).call(),
-    );
+    return bulk(new Simulation(ledger, { state: new Accounts(ledger), block }, { to, data, from: options[1] }).call());
   },
   balance: (ledger, [address]) =>
     bulk(String(new Accounts(ledger).account(addressParameter(address, "address"))?.balance ?? 0)),

@@ -6,6 +6,7 @@ import { packHex } from "./encoding.ts";
 import { errors } from "./errors.ts";
 import { type Included, logJson } from "./json.ts";
 import { type Ledger, logIndexKey } from "./ledger.ts";
+import { paidJson } from "./output.ts";
 import { addressParameter, hashParameter, isAbsent, listParameter } from "./parameters.ts";
 
 const LOGS_MAX = 10_000;
@@ -38,7 +39,7 @@ export function findLogs(
   const numbers = blocksToRead(ledger, addresses, from, to);
   // One block is always returned, because no smaller range would help.
   if (from === to && numbers.length > 0)
-    return new BlockList(readBlock(ledger, from)!, (included) => logsOf(included).map((log) => JSON.stringify(log)));
+    return new BlockList(readBlock(ledger, from)!, (included) => logsOf(included).map((log) => paidJson(ledger, log)));
   const hasReadMuch = watchWork(ledger, STEPS_MAX);
   const found: object[] = [];
   for (const number of numbers) {

@@ -4,6 +4,8 @@ import { type ByteString, shown } from "@quorate/machine";
 import { packHex } from "./encoding.ts";
 import { errors } from "./errors.ts";
 
+export const BLOCK_NUMBER_MAX: bigint = 2n ** 47n;
+
 function hexParameter(value: unknown, name: string, pattern: RegExp, expected: string): Hex {
   if (typeof value !== "string" || !pattern.test(value)) throw errors.invalidArgument(`${name} must be ${expected}`);
   return value.toLowerCase() as Hex;
@@ -20,6 +22,12 @@ export function hashParameter(value: unknown, name: string): ByteString {
 export function quantityParameter(value: unknown, name: string): bigint {
   if (Number.isSafeInteger(value) && (value as number) >= 0) return BigInt(value as number);
   return BigInt(hexParameter(value, name, /^0x[\da-f]{1,64}$/i, "a number in hexadecimal, with 0x"));
+}
+
+export function boundedParameter(value: unknown, name: string, most: bigint | undefined): bigint {
+  const number = quantityParameter(value, name);
+  if (most !== undefined && number > most) throw errors.invalidArgument(`${name} must be at most ${most}`);
+  return number;
 }
 
 export function dataParameter(value: unknown, name: string): Hex {

@@ -2,14 +2,17 @@
 import { toHex } from "@quorate/evm";
 import { type Arguments, array, bulk, type Reply, shown } from "@quorate/machine";
 import { BlockList, readCursor } from "./block-list.ts";
-import { hexOf, packWord, quantity } from "./encoding.ts";
+import { configOf } from "./config.ts";
+import { hashOf, hexOf, packHex, packWord, quantity } from "./encoding.ts";
 import { errors } from "./errors.ts";
-import { blockAfter } from "./header.ts";
-import { blockJson, headerJson, pendingJson, receiptJson, transactionJson } from "./json.ts";
+import { feeHistory } from "./fee-history.ts";
+import { blockJson, headerJson, receiptJson, transactionJson } from "./json.ts";
 import { type Ledger, locationKey } from "./ledger.ts";
 import { findLogs } from "./logs.ts";
+import { asciiJson, Json, paidJson } from "./output.ts";
 import {
   addressParameter,
+  dataParameter,
   fieldsParameter,
   flagParameter,
   hashParameter,
@@ -18,17 +21,19 @@ import {
   listParameter,
   quantityParameter,
 } from "./parameters.ts";
-import { pendingNonce, readParked } from "./parking.ts";
+import { pendingNonce } from "./parking.ts";
+import { POOL_METHODS, parkedJson } from "./pool.ts";
 import { isNewest, type Method, type Methods, Reader } from "./reader.ts";
-import { Simulation } from "./simulate.ts";
+import { Simulation, sceneAt } from "./simulate.ts";
+import { simulateBlocks } from "./simulate-blocks.ts";
 import { dutyOf } from "./stake/duties.ts";
 import { findRawHeader, handoversFrom, receiptPath, stakeReport, termReport, withStake } from "./stake/queries.ts";
 import { rulesOf } from "./stake/rules.ts";
 import { statePage } from "./state-pages.ts";
+import { TRACE_METHODS } from "./traces/methods.ts";
 
 const PARAMETERS_BYTES_MAX = 1024 * 1024;
 const PARAMETERS_MAX = 8;
-const FEE_BLOCKS_MAX = 1024;
 
 /** The result of `quorate_getHistory`. */
 export interface HistoryReport {
@@ -37,19 +42,9 @@ export interface HistoryReport {
   readonly bytes: number;
 }
 
-/** A call on the newest state runs in the next block, at the current time. Otherwise no timelock would open on an idle ledger. */
-function simulation(reader: Reader, call: unknown, block: unknown): Simulation {
-  const { head, ledger } = reader;
-  const accounts = reader.accounts(block);
-  const next = blockAfter(head, ledger.context.now, ledger.definition.settings);
-  if (isNewest(block)) return new Simulation(ledger, { accounts, block: next }, call);
-  const stored = reader.block(block);
-  const prevRandao = BigInt(headerJson(stored)["mixHash"]!);
-  const past = { ...next, number: stored.number, timestamp: BigInt(stored.timestamp), prevRandao };
-  return new Simulation(ledger, { accounts, block: past }, call);
-}
-
-const json = JSON.stringify;
+const simulation = (reader: Reader, call: unknown, block: unknown, state: unknown, next?: unknown): Simulation =>
+  new Simulation(reader.ledger, sceneAt(reader, block, state, next), call);
+const countUncles: Method = (reader, block) => reader.withBlock(block, () => "0x0");
 const gasPrice: Method = ({ ledger }) => quantity(rulesOf(ledger).minGasPrice);
 const getBlock: Method = (reader, block, full) => {
   const isFull = flagParameter(full, "the second parameter");
@@ -58,7 +53,7 @@ const getBlock: Method = (reader, block, full) => {
     (found) =>
       new BlockList(
         found,
-        (each) => [json(isFull ? transactionJson(reader.ledger, each) : hexOf(each.stored.hash))],
+        (each) => [paidJson(reader.ledger, isFull ? transactionJson(reader.ledger, each) : hexOf(each.stored.hash))],
         blockJson(found),
       ),
   );
@@ -73,6 +68,17 @@ const accountAt = (reader: Reader, address: unknown, block: unknown) =>
   reader.accounts(block).account(addressParameter(address, "the address"));
 
 const METHODS: Methods = {
+  ...POOL_METHODS,
+  ...TRACE_METHODS,
+  web3_sha3: (_, data) => hexOf(hashOf(packHex(dataParameter(data, "the data")))),
+  eth_config: ({ ledger }) => configOf(ledger.definition),
+  eth_coinbase: ({ ledger }) => ledger.definition.settings.feeRecipient,
+  // What the opcode BLOBBASEFEE gives.
+  eth_blobBaseFee: (_) => "0x1",
+  debug_getRawTransaction(reader, hash) {
+    const included = reader.find(hash);
+    return included && hexOf(included.stored.raw);
+  },
   eth_chainId: ({ ledger }) => quantity(ledger.definition.settings.chainId),
   net_version: ({ ledger }) => String(ledger.definition.settings.chainId),
   eth_blockNumber: ({ head }) => quantity(head.number),
@@ -97,15 +103,23 @@ const METHODS: Methods = {
         reader.accounts(block).slot(addressParameter(address, "the address"), quantityParameter(slot, "the slot")),
       ),
     ),
-  eth_call: (reader, call, block) => simulation(reader, call, block).call(),
-  eth_estimateGas: (reader, call, block) => quantity(simulation(reader, call, block).estimateGas()),
+  eth_call: (reader, call, block, state, next) => simulation(reader, call, block, state, next).call(),
+  eth_estimateGas: (reader, call, block, state, next) =>
+    quantity(simulation(reader, call, block, state, next).estimateGas()),
+  eth_createAccessList: (reader, call, block, state) => simulation(reader, call, block, state).accessList(),
+  eth_simulateV1: simulateBlocks,
+  eth_getUncleCountByBlockNumber: countUncles,
+  eth_getUncleCountByBlockHash: countUncles,
   eth_getBlockByNumber: getBlock,
   eth_getBlockByHash: getBlock,
   eth_getHeaderByNumber: (reader, block) => reader.withBlock(block, headerJson),
   eth_getBlockTransactionCountByNumber: countTransactions,
   eth_getBlockTransactionCountByHash: countTransactions,
   eth_getBlockReceipts: (reader, block) =>
-    reader.withBlock(block, (found) => new BlockList(found, (each) => [json(receiptJson(reader.ledger, each))])),
+    reader.withBlock(
+      block,
+      (found) => new BlockList(found, (each) => [paidJson(reader.ledger, receiptJson(reader.ledger, each))]),
+    ),
   eth_getTransactionByBlockNumberAndIndex: transactionAt,
   eth_getTransactionByBlockHashAndIndex: transactionAt,
   eth_getTransactionByHash(reader, hash) {
@@ -113,7 +127,7 @@ const METHODS: Methods = {
     const included = reader.find(hash);
     if (included !== undefined) return transactionJson(ledger, included);
     const key = ledger.get(locationKey(hashParameter(hash, "the hash")));
-    return key.startsWith("p") ? pendingJson(ledger, { ...readParked(ledger, key)!, from: key.slice(1, 21) }) : null;
+    return key.startsWith("p") ? parkedJson(ledger, key) : null;
   },
   eth_getTransactionReceipt(reader, hash) {
     const included = reader.find(hash);
@@ -149,22 +163,6 @@ const STAKE_METHODS: Methods = {
   },
 };
 
-/** The base fee is 0, and a higher tip than the minimum has no effect. */
-function feeHistory(reader: Reader, count: unknown, newest: unknown, percentiles: unknown): object {
-  const { head, ledger } = reader;
-  const last = Math.max(head.firstBlock, Math.min(reader.number(newest), head.number));
-  const length = Math.min(Number(quantityParameter(count, "the count")), FEE_BLOCKS_MAX, last - head.firstBlock + 1);
-  const price = gasPrice(reader);
-  const rewards = listParameter(percentiles ?? [], "the percentiles", 100).map(() => price);
-  ledger.charge(length * (1 + rewards.length));
-  return {
-    oldestBlock: quantity(last - length + 1),
-    baseFeePerGas: new Array(length + 1).fill("0x0"),
-    gasUsedRatio: new Array(length).fill(0),
-    reward: new Array(length).fill(rewards),
-  };
-}
-
 export function query(ledger: Ledger, [name = "", text = "[]", cursor, ...rest]: Arguments): Reply {
   const isOfStake = Object.hasOwn(STAKE_METHODS, name);
   if (!isOfStake && !Object.hasOwn(METHODS, name)) throw errors.unknownMethod(shown(name));
@@ -181,13 +179,8 @@ export function query(ledger: Ledger, [name = "", text = "[]", cursor, ...rest]:
     return part.cursor === undefined ? bulk(part.text) : array([bulk(part.text), bulk(part.cursor)]);
   }
   if (resume !== undefined) throw errors.unknownBlock();
-  const whole = isOfStake ? asciiJson(result) : json(result ?? null);
+  if (result instanceof Json) return bulk(result.text);
+  const whole = isOfStake ? asciiJson(result) : JSON.stringify(result ?? null);
   ledger.charge(0, whole.length);
   return bulk(whole);
-}
-
-/** The title of a proposal can have any character, and a reply has bytes. */
-function asciiJson(value: unknown): string {
-  const escaped = (character: string) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  return JSON.stringify(value ?? null).replace(/[^ -~]/g, escaped);
 }

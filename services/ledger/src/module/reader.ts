@@ -5,9 +5,8 @@ import { type Head, readBlock, readHead, readOpenBlock, readTransaction, type St
 import { errors } from "./errors.ts";
 import type { Included } from "./json.ts";
 import { blockNumberKey, type Ledger, locationKey, placeOf } from "./ledger.ts";
-import { fieldsParameter, hashParameter, quantityParameter } from "./parameters.ts";
+import { BLOCK_NUMBER_MAX, fieldsParameter, hashParameter, quantityParameter } from "./parameters.ts";
 
-const NUMBER_MAX = 2n ** 47n;
 /** Every block is final. */
 const NEWEST = new Set<unknown>([undefined, null, "latest", "pending", "safe", "finalized"]);
 
@@ -38,12 +37,12 @@ export class Reader {
         : { blockHash: typeof given === "string" && given.length === 66 ? given : undefined, blockNumber: given };
     if (blockHash !== undefined) {
       const record = this.ledger.get(blockNumberKey(hashParameter(blockHash, "the block hash")));
-      return record === "" ? Number(NUMBER_MAX) : readU48(record, 0);
+      return record === "" ? Number(BLOCK_NUMBER_MAX) : readU48(record, 0);
     }
     if (isNewest(blockNumber)) return this.head.number;
     if (blockNumber === "earliest") return this.head.firstBlock;
     const number = quantityParameter(blockNumber, "the block");
-    return Number(number < NUMBER_MAX ? number : NUMBER_MAX);
+    return Number(number < BLOCK_NUMBER_MAX ? number : BLOCK_NUMBER_MAX);
   }
 
   /** Null if there is no such block. */

@@ -27,9 +27,9 @@ import {
   word,
 } from "@quorate/machine";
 import { Accounts, applyChanges } from "./accounts.ts";
-import { emptyBlock, type Head, packOpenBlock, packTransaction, readHead, readOpenBlock } from "./blocks.ts";
+import { emptyBlock, type Head, packOpenBlock, packTransaction, readHead, readOpenBlock, storedLog } from "./blocks.ts";
 import { EXECUTION_STEPS_MAX, TRANSACTION_BYTES_MAX } from "./commands.ts";
-import { hashOf, hexOf, packHex, packWord } from "./encoding.ts";
+import { hashOf, hexOf, packHex } from "./encoding.ts";
 import { errors } from "./errors.ts";
 import { blockAfter } from "./header.ts";
 import { type Ledger, locationKey, OPEN_BLOCK, parkedKey, placeOf, transactionKey } from "./ledger.ts";
@@ -130,20 +130,24 @@ export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply
 
 /** The checks that do not depend on the state. */
 function check(ledger: Ledger, raw: ByteString, hash: ByteString, block: Block): Checked {
-  const { minGasPrice, mayDeploy, maySend } = rulesOf(ledger);
   ledger.charge(TRANSACTION_STEPS);
   const transaction = decodeTransaction(bytesOf(raw));
   if (transaction === "malformed") throw errors.malformed();
   if (transaction === "unsupported-type") throw errors.unsupportedType();
   const invalid = validate(transaction, block);
   if (invalid !== undefined) throw errorOf(invalid);
-  const tip = transaction.maxPriorityFeePerGas;
-  if (tip < minGasPrice) throw errors.underpriced(tip, minGasPrice);
   const from = senderOf(transaction, ledger.definition.recover);
   if (from === undefined) throw errors.invalidSender();
+  checkRules(ledger, transaction, from);
+  return { raw, hash, from, transaction };
+}
+
+export function checkRules(ledger: Ledger, transaction: Transaction, from: Address): void {
+  const { minGasPrice, mayDeploy, maySend } = rulesOf(ledger);
+  const tip = transaction.maxPriorityFeePerGas;
+  if (tip < minGasPrice) throw errors.underpriced(tip, minGasPrice);
   if (!maySend(from)) throw errors.senderNotAllowed(from);
   if (transaction.to === undefined && !mayDeploy(from)) throw errors.deployerNotAllowed(from);
-  return { raw, hash, from, transaction };
 }
 
 const costOf = ({ gas, maxFeePerGas, value }: Transaction): bigint => BigInt(gas) * maxFeePerGas + value;
@@ -171,9 +175,7 @@ export function record(ledger: Ledger, head: Head, { raw, hash, from, transactio
     raw,
     failure: status === "success" ? "" : status,
     revertData: status === "revert" ? byteString(result.output.subarray(0, REVERT_BYTES_MAX)) : "",
-    logs: result.logs.map(({ address, topics, data }) => {
-      return { address: packHex(address), topics: topics.map(packWord), data: byteString(data) };
-    }),
+    logs: result.logs.map(storedLog),
   });
   ledger.set(key, stored);
   ledger.set(locationKey(hash), key);

@@ -3,10 +3,11 @@ import type { Caller } from "./caller.ts";
 import { LIMIT_EXCEEDED, RpcError } from "./rpc-error.ts";
 
 /** Of one call of `advance`. */
-const HEADERS_MAX = 1024;
+const BLOCKS_MAX = 1024;
+const HASHES_MAX = 10_000;
 
 export type Interest =
-  | { readonly kind: "headers" }
+  | { readonly kind: "headers" | "transactions" }
   | { readonly kind: "logs"; readonly filter: Readonly<Record<string, unknown>> };
 
 const quantity = (number: number): string => `0x${number.toString(16)}`;
@@ -29,11 +30,11 @@ export class Cursor {
     return cursor;
   }
 
-  /** Returns the headers or logs of the next blocks, up to `head`. If they are many, it stops earlier. */
+  /** Returns the headers, hashes of transactions or logs of the next blocks, up to `head`. If they are many, it stops earlier. */
   async advance(caller: Caller, head: number): Promise<readonly unknown[]> {
     const { interest, position } = this;
     if (position >= head) return [];
-    if (interest.kind === "headers") return await this.#headers(caller, Math.min(head, position + HEADERS_MAX));
+    if (interest.kind !== "logs") return await this.#blocks(caller, Math.min(head, position + BLOCKS_MAX));
     const { fromBlock, toBlock } = interest.filter;
     const from = Math.max(position + 1, Number(fromBlock) || 0);
     for (let to = head; ; to = Math.floor((from + to) / 2)) {
@@ -48,13 +49,17 @@ export class Cursor {
     }
   }
 
-  async #headers(caller: Caller, to: number): Promise<readonly unknown[]> {
-    const headers = [];
-    for (let number = this.position + 1; number <= to; number++)
-      headers.push(JSON.parse(await caller.queryLocally("eth_getHeaderByNumber", [quantity(number)])));
-    this.position = to;
-    // A block that is no longer kept is null.
-    return headers.filter((header) => header !== null);
+  async #blocks(caller: Caller, to: number): Promise<readonly unknown[]> {
+    const isOfHeaders = this.interest.kind === "headers";
+    const method = isOfHeaders ? "eth_getHeaderByNumber" : "eth_getBlockByNumber";
+    let [items, number]: [unknown[], number] = [[], this.position];
+    while (number < to && items.length < HASHES_MAX) {
+      const block = JSON.parse(await caller.queryLocally(method, [quantity(++number)]));
+      // A block that is no longer kept is null.
+      if (block !== null) items = items.concat(isOfHeaders ? block : block.transactions);
+    }
+    this.position = number;
+    return items;
   }
 
   async #logs(

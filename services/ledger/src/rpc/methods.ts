@@ -24,60 +24,68 @@ export interface MethodContext {
   count(status: string): void;
 }
 
-type Method = (context: MethodContext, parameters: readonly unknown[]) => Promise<string> | string;
+/** A method declares each parameter that it implements, without a default value. Further parameters are an error. */
+type Method = (context: MethodContext, ...parameters: readonly unknown[]) => Promise<string> | string;
 
 /** Runs a read after the earlier reads of the client, and counts the size of its result. */
 export type InTurn = (read: () => Promise<string> | string) => Promise<string>;
 
-type Send = (context: MethodContext, parameters: readonly unknown[], inTurn: InTurn) => Promise<string>;
+type Send = (context: MethodContext, inTurn: InTurn, ...parameters: readonly unknown[]) => Promise<string>;
 
 const json = JSON.stringify;
 
 /** They run at the same time as the other requests of a client. */
 export const SENDS: ReadonlyMap<string, Send> = new Map<string, Send>([
-  ["eth_sendRawTransaction", async (context, [raw]) => json(await send(context, raw))],
+  ["eth_sendRawTransaction", async (context, _, raw) => json(await send(context, raw))],
   ["eth_sendRawTransactionSync", sendAndWait],
 ]);
 
 export const OTHERS: ReadonlyMap<string, Method> = new Map(
   Object.entries<Method>({
     web3_clientVersion: ({ host }) => json(`Quorate/v${host.replica.status().version}`),
-    net_listening: () => "true",
-    eth_syncing: () => "false",
-    eth_accounts: () => "[]",
-    eth_newFilter: async ({ caller, filters }, [filter]) =>
+    net_listening: (_) => "true",
+    eth_syncing: (_) => "false",
+    eth_accounts: (_) => "[]",
+    eth_newFilter: async ({ caller, filters }, filter) =>
       json(filters.add(await Cursor.open(caller, logsOf(filter)), caller.user)),
     eth_newBlockFilter: async ({ caller, filters }) =>
       json(filters.add(await Cursor.open(caller, { kind: "headers" }), caller.user)),
-    eth_uninstallFilter: ({ filters }, [id]) => json(filters.remove(id)),
-    async eth_getFilterChanges({ caller, filters }, [id]) {
+    eth_newPendingTransactionFilter: async ({ caller, filters }, isFull) =>
+      json(filters.add(await Cursor.open(caller, interestIn("newPendingTransactions", isFull)), caller.user)),
+    eth_uninstallFilter: ({ filters }, id) => json(filters.remove(id)),
+    async eth_getFilterChanges({ caller, filters }, id) {
       const cursor = filters.use(id);
       const changes = await cursor.advance(caller, Number(JSON.parse(await caller.query("eth_blockNumber", []))));
       return json(
-        cursor.interest.kind === "logs" ? changes : changes.map((header) => (header as { hash: string }).hash),
+        cursor.interest.kind === "headers" ? changes.map((header) => (header as { hash: string }).hash) : changes,
       );
     },
-    eth_getFilterLogs({ caller, filters }, [id]) {
+    eth_getFilterLogs({ caller, filters }, id) {
       const { interest } = filters.use(id);
       if (interest.kind !== "logs") throw new RpcError(SERVER_ERROR, "filter not found");
       return caller.query("eth_getLogs", [interest.filter]);
     },
-    async eth_subscribe({ caller, subscriptions }, [kind, filter]) {
+    async eth_subscribe({ caller, subscriptions }, kind, filter) {
       if (subscriptions === undefined)
         throw new RpcError(METHOD_NOT_FOUND, "notifications not supported; use a WebSocket");
-      if (kind !== "newHeads" && kind !== "logs")
-        throw new RpcError(INVALID_PARAMETERS, "subscribe to newHeads or logs");
-      return json(
-        subscriptions.add(await Cursor.open(caller, kind === "logs" ? logsOf(filter ?? {}) : { kind: "headers" })),
-      );
+      return json(subscriptions.add(await Cursor.open(caller, interestIn(kind, filter))));
     },
-    quorate_getCertificate: async ({ caller, certificates }, [block]) =>
+    quorate_getCertificate: async ({ caller, certificates }, block) =>
       json(await certificates.certificate(caller, block)),
-    quorate_getReceiptProof: async ({ caller, certificates }, [hash, fromTerm]) =>
+    quorate_getReceiptProof: async ({ caller, certificates }, hash, fromTerm) =>
       json(await certificates.receiptProof(caller, hash, fromTerm)),
-    eth_unsubscribe: ({ subscriptions }, [id]) => json(subscriptions?.remove(id) ?? false),
+    eth_unsubscribe: ({ subscriptions }, id) => json(subscriptions?.remove(id) ?? false),
   }),
 );
+
+/** No transaction is pending for long, so clients get the hashes of the transactions of new blocks. */
+function interestIn(kind: unknown, option: unknown): Interest {
+  if (kind === "logs") return logsOf(option ?? {});
+  if (kind !== "newHeads" && kind !== "newPendingTransactions")
+    throw new RpcError(INVALID_PARAMETERS, "subscribe to newHeads, logs or newPendingTransactions");
+  if ((option ?? false) !== false) throw new RpcError(INVALID_PARAMETERS, `options of ${kind} are not supported`);
+  return { kind: kind === "newHeads" ? "headers" : "transactions" };
+}
 
 function logsOf(filter: unknown): Interest {
   if (typeof filter !== "object" || filter === null || json(filter).length > FILTER_BYTES_MAX)
@@ -101,11 +109,7 @@ async function send({ caller, count }: MethodContext, raw: unknown): Promise<str
   }
 }
 
-async function sendAndWait(
-  context: MethodContext,
-  [raw, timeout]: readonly unknown[],
-  inTurn: InTurn,
-): Promise<string> {
+async function sendAndWait(context: MethodContext, inTurn: InTurn, raw: unknown, timeout: unknown): Promise<string> {
   const waitMs = Math.min(Number(timeout) || RECEIPT_WAIT_MS, RECEIPT_WAIT_MS);
   const endsAt = performance.now() + waitMs;
   const hash = await send(context, raw);

@@ -157,8 +157,10 @@ class RpcSession implements RouteSession {
     const context = this.#context;
     const inTurn: InTurn = (read) => this.#read(read, results);
     const send = SENDS.get(method);
-    if (send !== undefined) return send(context, parameters, inTurn);
-    return inTurn(() => OTHERS.get(method)?.(context, parameters) ?? context.caller.query(method, parameters));
+    if (send !== undefined) return send(context, inTurn, ...atMost(send.length - 2, parameters));
+    const other = OTHERS.get(method);
+    if (other === undefined) return inTurn(() => context.caller.query(method, parameters));
+    return inTurn(() => other(context, ...atMost(other.length - 1, parameters)));
   }
 
   #read(read: () => Promise<string> | string, results: Results): Promise<string> {
@@ -186,6 +188,12 @@ function memoryOf(text: string, requests: number): number {
   let values = 0;
   for (const marks = /[,[{]/g; marks.test(text); ) values++;
   return REQUEST_BYTES * requests + VALUE_BYTES * values;
+}
+
+function atMost(count: number, parameters: readonly unknown[]): readonly unknown[] {
+  if (parameters.some((each, at) => at >= count && each !== null))
+    throw new RpcError(INVALID_PARAMETERS, `too many arguments, want at most ${count}`);
+  return parameters.slice(0, count);
 }
 
 function isShallow(value: unknown, depth: number): boolean {

@@ -470,15 +470,16 @@ it("no parameters make a query fail with a defect", () => {
     "0x9",
     "pending",
     "earliest",
+    "callTracer",
     COUNTER,
     hash,
     word(2n ** 256n - 1n),
     "é",
   ];
   const names =
-    "to from data gas value gasPrice accessList authorizationList address topics blockHash blockNumber fromBlock toBlock".split(
-      " ",
-    );
+    "to from data gas value gasPrice accessList authorizationList address topics blockHash blockNumber fromBlock toBlock calls blockStateCalls stateOverrides blockOverrides number time tracer tracerConfig limit nonce code stateDiff"
+      .concat(` ${COUNTER}`)
+      .split(" ");
   const value = (depth: number): unknown => {
     if (depth === 0 || chance.once(2)) return chance.pick(atoms);
     return chance.once(3)
@@ -487,9 +488,12 @@ it("no parameters make a query fail with a defect", () => {
   };
   const methods =
     `call estimateGas feeHistory getBalance getCode getStorageAt getTransactionCount getBlockByNumber getBlockReceipts
-    getTransactionByBlockNumberAndIndex getTransactionByHash getTransactionReceipt getLogs constructor`.split(/\s+/);
+    getTransactionByBlockNumberAndIndex getTransactionByHash getTransactionReceipt getLogs constructor createAccessList simulateV1
+    debug_traceCall debug_traceTransaction debug_traceBlockByNumber trace_block txpool_contentFrom quorate_getState`
+      .split(/\s+/)
+      .map((name) => (name.includes("_") ? name : `eth_${name}`));
   for (let round = 0; round < scaled({ small: 3000, all: 3000, long: 300_000 }); round++) {
-    const words = ["ETH.QUERY", `eth_${chance.pick(methods)}`, JSON.stringify(chance.some(3, () => value(3)))];
+    const words = ["ETH.QUERY", chance.pick(methods), JSON.stringify(chance.some(3, () => value(3)))];
     const reply = ledger.query(words);
     if ("kind" in reply && reply.kind === "error") expect(reply.id, words.join(" ")).toMatch(/ ledger\./);
   }

@@ -1,4 +1,5 @@
-// Ethereum's tools deploy and use OpenZeppelin's ERC-20 with their default settings. The programs are those of docs/ledger.md.
+// Ethereum's tools deploy and use OpenZeppelin's ERC-20 with their default settings. The programs are those of docs/ledger.md
+// and docs/traces.md.
 import { execFile } from "node:child_process";
 import { appendFileSync, chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -12,14 +13,17 @@ import { mnemonicToAccount } from "viem/accounts";
 import { localhost } from "viem/chains";
 import { expect, it } from "vitest";
 import { DEVELOPMENT_LEDGER, DEVELOPMENT_MNEMONIC } from "../../src/genesis.ts";
+import { withStandardContracts } from "../../src/index.ts";
 import { rpc } from "../rpc.ts";
 import { COUNTER, ledgerOf, word } from "../wallet.ts";
 
 const MODULES = fileURLToPath(new URL("node_modules", import.meta.url));
 /** Foundry and Hardhat. Only `test:long` installs them. */
 const LONG_MODULES = fileURLToPath(new URL("long/node_modules", import.meta.url));
-const PAGE = readFileSync(new URL("../../../../docs/ledger.md", import.meta.url), "utf8");
-const BLOCKS = [...PAGE.matchAll(/```\w+\n([\s\S]*?)```/g)].map(([, block = ""]) => block);
+const PAGES = ["ledger", "traces"].map((name) =>
+  readFileSync(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8"),
+);
+const BLOCKS = [...PAGES.join("").matchAll(/```\w+\n([\s\S]*?)```/g)].map(([, block = ""]) => block);
 const PAGE_URL = "http://127.0.0.1:8001/eth";
 const FRIEND = mnemonicToAccount(DEVELOPMENT_MNEMONIC, { addressIndex: 1 }).address;
 
@@ -38,7 +42,8 @@ interface Vm { function startBroadcast() external; }
 contract Deploy {
   function run() external {
     Vm(address(uint160(uint256(keccak256("hevm cheat code"))))).startBroadcast();
-    Token token = new Token();
+    Token token = new Token{salt: bytes32(block.number)}();
+    token = new Token();
     for (uint i = 0; i < 5; i++) token.transfer(${FRIEND}, 1);
   }
 }`;
@@ -128,11 +133,23 @@ async function useHardhatAndFoundry(project: Project): Promise<void> {
     "test $(cast call $TOKEN 'balanceOf(address)(uint256)' $FRIEND) = 5\nforge script script/Deploy.s.sol --rpc-url $ETH_RPC_URL --private-key $KEY --broadcast";
   await project.runBlock("forge create", script);
   const { receipts } = JSON.parse(project.read("broadcast/Deploy.s.sol/1337/run-latest.json"));
-  expect(receipts.map(({ status }: { status: string }) => status)).toEqual(new Array(6).fill("0x1"));
+  expect(receipts.map(({ status }: { status: string }) => status)).toEqual(new Array(7).fill("0x1"));
+  const after = (words: string) =>
+    project.runBlock(
+      "forge create",
+      BLOCKS.find((block) => block.includes(words)),
+    );
+  expect(await after("--block")).toBe("0");
+  expect(await after("--override-state-diff")).toBe("100");
+  expect(JSON.parse(await after("cast run"))).toMatchObject({ type: "CALL", output: word(1) });
 }
 
 async function useDespiteKills(use: (project: Project) => Promise<void>): Promise<void> {
-  const cluster = await startProcessCluster({ replicas: 4, byzantine: 1, ledger: DEVELOPMENT_LEDGER });
+  const cluster = await startProcessCluster({
+    replicas: 4,
+    byzantine: 1,
+    ledger: await withStandardContracts(DEVELOPMENT_LEDGER),
+  });
   const project = new Project();
   for (const killed of scaled({ small: [SEED % 4], all: [SEED % 4], long: [undefined, 0, 1, 2, 3] })) {
     if (killed !== undefined) await cluster.kill(killed);

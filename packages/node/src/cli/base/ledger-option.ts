@@ -1,30 +1,44 @@
 // The option `--ledger` of the verbs that create a cluster.
 import { readFile } from "node:fs/promises";
 import type { Genesis } from "@quorate/core";
-import { DEVELOPMENT_LEDGER, DEVELOPMENT_MNEMONIC, developmentStake, type LedgerGenesis } from "@quorate/ledger";
+import {
+  DEVELOPMENT_LEDGER,
+  DEVELOPMENT_MNEMONIC,
+  developmentStake,
+  type LedgerGenesis,
+  withStandardContracts,
+} from "@quorate/ledger";
 import { UsageError } from "./exit-code.ts";
 
 /** The genesis data for `--ledger FILE`. Without a file, the accounts of the public test mnemonic are funded. */
-export async function servicesWithLedger(file: string | true | undefined): Promise<Genesis["services"]> {
+export async function servicesWithLedger(
+  file: string | true | undefined,
+  hasStandardContracts: boolean = file === true,
+): Promise<Genesis["services"]> {
+  if (file === undefined && hasStandardContracts) throw new UsageError("--standard-contracts needs --ledger");
   if (file === undefined) return undefined;
-  if (file === true) return { ledger: DEVELOPMENT_LEDGER };
+  const data = file === true ? DEVELOPMENT_LEDGER : await readLedgerFile(file);
+  return { ledger: hasStandardContracts ? await withStandardContracts(data) : data };
+}
+
+async function readLedgerFile(file: string): Promise<unknown> {
   try {
-    return { ledger: JSON.parse(await readFile(file, "utf8")) };
+    return JSON.parse(await readFile(file, "utf8"));
   } catch (error) {
     throw new UsageError(`--ledger takes a JSON file, as in docs/ledger.md: ${(error as Error).message}`);
   }
 }
 
 /** The genesis data for `--ledger --candidates N` with so many seats. */
-export function servicesWithCandidates(
+export async function servicesWithCandidates(
   file: string | true | undefined,
   candidates: number,
   seats = 4,
-): Genesis["services"] {
+): Promise<Genesis["services"]> {
   if (file !== true) throw new UsageError("--candidates needs --ledger without a file; a file has its own field stake");
   if (seats < 4 || seats > candidates)
     throw new UsageError(`--replicas is the number of seats: give 4 to ${candidates}`);
-  return { ledger: { ...DEVELOPMENT_LEDGER, stake: developmentStake(candidates, seats) } };
+  return { ledger: await withStandardContracts({ ...DEVELOPMENT_LEDGER, stake: developmentStake(candidates, seats) }) };
 }
 
 export function withChainId(services: Genesis["services"], chainId: number | undefined): Genesis["services"] {
@@ -40,7 +54,9 @@ export const hasStake = ({ services }: Genesis): boolean =>
 export function describeLedger({ services }: Genesis, urls: readonly string[]): readonly string[] {
   const ledger = services?.["ledger"] as LedgerGenesis | undefined;
   if (ledger === undefined) return [];
-  const isDevelopment = JSON.stringify(ledger.allocations) === JSON.stringify(DEVELOPMENT_LEDGER.allocations);
+  const isDevelopment = Object.entries(DEVELOPMENT_LEDGER.allocations).every(
+    ([address, { balance }]) => ledger.allocations?.[address]?.balance === balance,
+  );
   const accounts = [
     `  Accounts with 10,000 ether each, of the public mnemonic "${DEVELOPMENT_MNEMONIC}":`,
     ...Object.keys(DEVELOPMENT_LEDGER.allocations).map((address) => `    ${address}`),
