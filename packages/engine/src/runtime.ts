@@ -151,7 +151,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto, this.counters);
     const payloads = (this.#payloads = new PayloadPace(committee, self, tuning, machine));
-    this.#signer = new Signer(core, this.#clock, { log, payloads, signatures }, send);
+    const broadcast = (message: Message) => this.#broadcast(encodeMessage(message));
+    this.#signer = new Signer(core, this.#clock, { broadcast, log, payloads, signatures }, send);
     const withheld = new WithheldBlocks(core, send);
     this.#certifier = new Certifier(core, this.#signer, { budgets, crypto, links, signatures, withheld });
   }
@@ -522,17 +523,18 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   #sendOwnBlocks(): void {
-    const { pace } = this.#core;
     const outgoing = this.#core.takeOutgoing();
     this.counters.ownBlocks += outgoing.length;
     if (this.#certifier !== undefined) this.#certifier.run(this.#now);
-    else
-      for (const { bytes } of outgoing)
-        for (const [member, isLinked] of pace.linked.entries()) {
-          if (!isLinked) continue;
-          this.counters.frames += 1;
-          this.#ports.links.send(member, "blocks", bytes!);
-        }
+    else for (const { bytes } of outgoing) this.#broadcast(bytes!);
+  }
+
+  #broadcast(frame: Uint8Array): void {
+    for (const [member, isLinked] of this.#core.pace.linked.entries()) {
+      if (!isLinked) continue;
+      this.counters.frames += 1;
+      this.#ports.links.send(member, "blocks", frame);
+    }
   }
 
   /** Applies commits for at most `APPLY_MS_MAX`. The remaining work waits for the next turn if memory allows. */
@@ -544,7 +546,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (this.#submissions.waitingBytes === 0 && this.#progress === "done" && this.#isRunning) loop.yieldProcessor?.();
     const { blockBytesMax } = this.#options.tuning;
     const mayWait = dag.bytes <= blockBytesMax && commits.length <= WAITING_COMMITS_MAX;
-    const until = mayWait ? loop.now() + APPLY_MS_MAX : Number.POSITIVE_INFINITY;
+    const until = mayWait && commits.length > 1 ? loop.now() + APPLY_MS_MAX : Number.POSITIVE_INFINITY;
     let applied = 0;
     for (const commit of commits) {
       if (this.isBeyondEpoch(commit)) {
@@ -560,7 +562,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#applied(commit);
       applied += 1;
       // Reads can run only between commits, so end the turn after a commit that took several turns.
-      if ((isResumed && mayWait) || loop.now() >= until) break;
+      if ((isResumed && mayWait) || (applied < commits.length && loop.now() >= until)) break;
     }
     this.#core.applied(applied);
     this.#core.trim(blockBytesMax);
@@ -703,11 +705,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   #checkAvailability(time: Millis | undefined): void {
-    const { committee, self } = this.#options;
-    const { pace } = this.#core;
-    let stake = committee.stakes[self]!;
-    for (const [member, isLinked] of pace.linked.entries()) if (isLinked) stake += committee.stakes[member]!;
-    if (stake >= committee.thresholds.quorum && time !== undefined) this.#quorumLostAt = Number.POSITIVE_INFINITY;
+    const { committee, pace } = this.#core;
+    if (pace.linkedStake >= committee.thresholds.quorum && time !== undefined) this.#quorumLostAt = Number.POSITIVE_INFINITY;
     else this.#quorumLostAt = Math.min(this.#quorumLostAt, this.#now);
     if (this.#quorumLostAt > this.#now) this.#patienceMs = QUORUM_PATIENCE_MS;
     // While commits wait for the state machine, more commands would only make them wait longer.
@@ -743,13 +742,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const timeWanted = isAsked ? this.#timeAsked : deadline + turn * DEADLINE_STAGGER_MS;
     this.#core.wantTime(timeWanted);
     const isDue = time !== undefined && timeWanted > time;
+    const allowedAt = this.#commandsAllowedAt;
     const at = Math.min(
       this.#keepAliveAt,
       this.#quorumLostAt + this.#patienceMs > this.#now
         ? this.#quorumLostAt + this.#patienceMs
         : Number.POSITIVE_INFINITY,
       pace.wakeAt,
-      this.#commandsAllowedAt > this.#now ? this.#commandsAllowedAt : Number.POSITIVE_INFINITY,
+      allowedAt > this.#now ? allowedAt : Number.POSITIVE_INFINITY,
       isDue ? this.#now + timeWanted - time : Number.POSITIVE_INFINITY,
       this.#reads.wakeAt,
       this.#answers.wakeAt,

@@ -80,7 +80,7 @@ export class Signatures {
   }
 
   #find(member: AuthorIndex, { digests, signature }: BlockSignature): KeptSignature | undefined {
-    return this.#kept[member]!.find(
+    return this.#kept[member]!.findLast(
       (kept) => equalBytes(kept.signature, signature) && equalBytes(kept.digests, digests),
     );
   }

@@ -49,6 +49,8 @@ interface SignedBlock {
 }
 
 interface SignerPorts {
+  /** Sends to all linked members. */
+  readonly broadcast: (message: Message) => void;
   readonly log: Log;
   readonly payloads: PayloadPace;
   readonly signatures: Signatures;
@@ -61,6 +63,7 @@ export class Signer {
   readonly #payloads: PayloadPace;
   readonly #signatures: Signatures;
   readonly #send: (to: AuthorIndex, message: Message) => void;
+  readonly #broadcast: SignerPorts["broadcast"];
   /** The newest proposals of each author, oldest first. The next one may come before the signatures for the last. */
   readonly #proposals: Proposal[][];
   /** These proposals and the newest one of this member, by their keys (`keyOf`). */
@@ -80,7 +83,7 @@ export class Signer {
   constructor(
     core: EpochCore,
     clock: ClusterClock,
-    { log, payloads, signatures }: SignerPorts,
+    { broadcast, log, payloads, signatures }: SignerPorts,
     send: (to: AuthorIndex, message: Message) => void,
   ) {
     this.#core = core;
@@ -89,6 +92,7 @@ export class Signer {
     this.#payloads = payloads;
     this.#signatures = signatures;
     this.#send = send;
+    this.#broadcast = broadcast;
     this.equivocations = core.committee.members.map(() => 0);
     this.#proposals = core.committee.members.map(() => []);
     this.#signed = core.committee.members.map((_, author) => ({
@@ -250,7 +254,7 @@ export class Signer {
       const together = blocks.slice(at, at + blocksMax);
       const signature = this.#signatures.sign(together.map(({ digest }) => digest));
       for (const signed of together) signed.signature = signature;
-      this.#broadcast(signature);
+      this.#broadcast({ kind: SIGNATURE, digests: signature.digests, signature: signature.signature });
     }
   }
 
@@ -262,11 +266,6 @@ export class Signer {
     this.#byKey.set(this.#ownKey, block);
     this.#hold(now);
     this.#own = { author: block.author, round: block.round, digest: block.digest, isDurable: true };
-  }
-
-  #broadcast({ digests, signature }: BlockSignature): void {
-    const message = { kind: SIGNATURE, digests, signature } as const;
-    for (const [member, isLinked] of this.#core.pace.linked.entries()) if (isLinked) this.#send(member, message);
   }
 
   get #patienceMs(): Millis {

@@ -124,9 +124,12 @@ export class Intake {
         this.#miss(parentRound, parentAuthor, from);
       }
     };
-    if (round > 1)
-      for (let member = 0; member < this.#dag.members; member++)
-        if (hasMember(strong, member)) reach(round - 1, member);
+    const before = this.#dag.at(round - 1)?.blocks;
+    for (let member = 0; round > 1 && member < this.#dag.members; member++) {
+      if (!hasMember(strong, member)) continue;
+      if (before?.[member] === undefined) reach(round - 1, member);
+      else parents.push(before[member]!);
+    }
     block.forEachLate(this.#dag.members, reach);
     const key = keyOf(round, author);
     if (lacking >= 0) {
@@ -143,9 +146,9 @@ export class Intake {
     this.missing.delete(key);
     this.#dag.add(block, parents);
     // Fetch the blocks of the same round that the author voted for. An idle member would not get them otherwise.
-    for (let member = 0; member < this.#dag.members; member++)
-      if (hasMember(block.same, member) && this.#dag.get(round, member) === undefined)
-        this.#miss(round, member, author);
+    const { blocks } = this.#dag.at(round)!;
+    for (let member = 0; member < blocks.length; member++)
+      if (blocks[member] === undefined && hasMember(block.same, member)) this.#miss(round, member, author);
     this.#events.accepted(block);
     return true;
   }

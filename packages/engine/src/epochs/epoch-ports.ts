@@ -26,9 +26,9 @@ export function firstRoundOf({ epoch }: Pick<Epoch, "epoch">): Round {
 
 export function loopOf(loop: Loop, wakeAt: Loop["wakeAt"]): Loop {
   return {
-    now: () => loop.now(),
-    wall: () => loop.wall(),
-    defer: (run) => loop.defer(run),
+    now: loop.now.bind(loop),
+    wall: loop.wall.bind(loop),
+    defer: loop.defer.bind(loop),
     yieldProcessor: () => loop.yieldProcessor?.(),
     wakeAt,
   };
@@ -55,7 +55,7 @@ export function linksOf({ members }: Epoch, links: Links, isCurrent: () => boole
     send(to, channel, frame) {
       if (isCurrent()) links.send(members[to]!.number, channel, frame);
     },
-    flush: () => links.flush(),
+    flush: links.flush.bind(links),
   };
 }
 

@@ -170,6 +170,7 @@ export class Comparison {
 
   /** Updates the verdict, and logs it. Returns whether it has changed. */
   decide(now: Millis, isServing: boolean): boolean {
+    if (!this.hasNews && !this.isDoubtful) return false;
     this.hasNews = false;
     const before = this.verdict;
     if (before?.isFinal === true) return false;

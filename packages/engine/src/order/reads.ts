@@ -79,6 +79,7 @@ export class Reads {
    * commit; undefined while a commit is partly applied.
    */
   run(loop: Loop, applied: CommitIndex | undefined): void {
+    if (this.#reads.length + this.#barriers.length + this.#passed.length === 0) return;
     const now = loop.now();
     if (this.#reads.length > 0) this.#begin(now);
     if (this.#barriers.length > 0) {

@@ -52,6 +52,8 @@ export class Pace {
   /** Own commands that were committed since the last block, and when the last of them was. */
   #committed = 0;
   #committedAt: Millis = 0;
+  /** Of this member and the linked ones. */
+  linkedStake: number;
   /** When to call `next` again; `Infinity` if only an input can change the result. */
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -60,6 +62,7 @@ export class Pace {
     this.#self = self;
     this.#dag = dag;
     this.#linked = committee.members.map(() => false);
+    this.linkedStake = committee.stakes[self]!;
     this.#passedUpTo = committee.members.map(() => 0);
   }
 
@@ -74,6 +77,7 @@ export class Pace {
   }
 
   setLinked(member: AuthorIndex, isLinked: boolean): void {
+    if (isLinked !== this.#linked[member]) this.linkedStake += (isLinked ? 1 : -1) * this.#committee.stakes[member]!;
     this.#linked[member] = isLinked;
   }
 

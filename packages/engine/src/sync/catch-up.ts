@@ -120,6 +120,7 @@ export class CatchUp {
    * behind.
    */
   needsState(now: Millis): boolean {
+    if (this.#forgotten.size === 0) return false;
     const { committee, pace } = this.#core;
     const hasForgotten = (member: AuthorIndex) => this.#hasForgotten(member);
     let stake = 0;
