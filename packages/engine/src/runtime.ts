@@ -706,7 +706,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   #checkAvailability(time: Millis | undefined): void {
     const { committee, pace } = this.#core;
-    if (pace.linkedStake >= committee.thresholds.quorum && time !== undefined) this.#quorumLostAt = Number.POSITIVE_INFINITY;
+    if (pace.linkedStake >= committee.thresholds.quorum && time !== undefined)
+      this.#quorumLostAt = Number.POSITIVE_INFINITY;
     else this.#quorumLostAt = Math.min(this.#quorumLostAt, this.#now);
     if (this.#quorumLostAt > this.#now) this.#patienceMs = QUORUM_PATIENCE_MS;
     // While commits wait for the state machine, more commands would only make them wait longer.

@@ -157,8 +157,13 @@ export class Certifier {
     this.#withheld.run();
     const block = this.#core.own.proposed;
     this.wakeAt = block === undefined ? Number.POSITIVE_INFINITY : this.#resendAt;
-    if (block === undefined || now < this.#resendAt) return;
-    this.wakeAt = this.#resendAt = now + RESEND_MS + 4 * this.#core.pace.messageMs;
+    if (block === undefined) return;
+    const patienceMs = RESEND_MS + 4 * this.#core.pace.messageMs;
+    const { joiningUntil } = this.#signer;
+    // The other members probably wait too, and have not lost the proposal.
+    if (this.#resendAt > 0 && joiningUntil !== undefined) this.wakeAt = this.#resendAt = joiningUntil + patienceMs;
+    if (now < this.#resendAt) return;
+    this.wakeAt = this.#resendAt = now + patienceMs;
     const signers = this.#signatures.of(keyOf(block.digest));
     for (const [member, isLinked] of this.#core.pace.linked.entries())
       if (isLinked && !signers.has(member)) this.#links.send(member, "blocks", block.bytes!);

@@ -20,6 +20,7 @@ import type { Log } from "../ports.ts";
 import { blockCommandsMax } from "../propose/submissions.ts";
 import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "../time/cluster-clock.ts";
 import { type BlockSignature, keyOf } from "./certificate.ts";
+import { Joining } from "./joining.ts";
 import type { PayloadPace } from "./payload-pace.ts";
 import type { Signatures } from "./signatures.ts";
 
@@ -74,8 +75,12 @@ export class Signer {
   #unsent: SignedBlock[] = [];
   /** The newest own proposal. */
   #own: SignedBlock | undefined;
-  /** The end of the wait for more proposals to sign together. */
+  /** The start and the end of the wait for more proposals to sign together. */
+  #heldAt: Millis = 0;
   #holdUntil: Millis = 0;
+  readonly #joining: Joining;
+  /** The end of the wait for joining members, as of the last `run`; undefined if there is no such wait. */
+  joiningUntil: Millis | undefined;
   /** How often each member proposed another block than the one that was signed in the round. */
   readonly equivocations: number[];
   wakeAt: Millis = Number.POSITIVE_INFINITY;
@@ -93,6 +98,7 @@ export class Signer {
     this.#signatures = signatures;
     this.#send = send;
     this.#broadcast = broadcast;
+    this.#joining = new Joining(core);
     this.equivocations = core.committee.members.map(() => 0);
     this.#proposals = core.committee.members.map(() => []);
     this.#signed = core.committee.members.map((_, author) => ({
@@ -142,6 +148,7 @@ export class Signer {
   /** Signs the proposals that can be signed now. */
   run(now: Millis, wall: Millis): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
+    this.joiningUntil = undefined;
     if (this.#core.own.chain.kind === "unknown" || this.#core.log.isRestoring) return;
     const latest = Math.max(this.#clock.reached(now, wall) + STAMP_AHEAD_MS_MAX, this.#core.log.point.time);
     for (const proposals of this.#proposals)
@@ -165,7 +172,7 @@ export class Signer {
           this.#payloads.count(block, now);
           const signed = { author: block.author, round: block.round, digest: block.digest, isDurable: false };
           this.#write(signed, block.round);
-          this.#hold(now);
+          this.#hold(block, now);
           this.#unsent.push(signed);
           continue;
         }
@@ -176,9 +183,17 @@ export class Signer {
         this.wakeAt = Math.min(this.wakeAt, proposal.fetchAt);
       }
     if (!this.#hasWaiting) return;
-    if (!this.#isDue(now)) this.wakeAt = Math.min(this.wakeAt, this.#holdUntil);
+    this.#awaitJoining(now);
+    if (!this.#isDue(now)) this.wakeAt = Math.min(this.wakeAt, this.joiningUntil ?? this.#holdUntil);
     // The own proposal is durable already, so its signature needs no sync.
     else if (this.#unsent.length === 0) this.#sign([]);
+  }
+
+  #awaitJoining(now: Millis): void {
+    // The author of an older proposal cannot join before it has the signatures.
+    if (this.#unsent.some(({ round }) => round < this.#core.dag.top)) return;
+    const until = this.#joining.until(this.#heldAt, now, (member) => this.#signed[member]!.round);
+    if (until > now) this.joiningUntil = until;
   }
 
   get #hasWaiting(): boolean {
@@ -186,15 +201,17 @@ export class Signer {
   }
 
   #isDue(now: Millis): boolean {
-    return now >= this.#holdUntil || !this.#expectsMore();
+    return this.joiningUntil === undefined && (now >= this.#holdUntil || !this.#expectsMore());
   }
 
   /**
    * Begins to wait for more proposals, which saves syncs and signatures. All members check a further signature, so a large committee
    * with distant members waits longer.
    */
-  #hold(now: Millis): void {
+  #hold(block: Block, now: Millis): void {
+    this.#joining.proposed(block, now);
     if (this.#hasWaiting) return;
+    this.#heldAt = now;
     const { dag, pace } = this.#core;
     this.#holdUntil = now + Math.max(pace.batchMs, (pace.messageMs * dag.members) / MEMBERS_MAX);
   }
@@ -214,8 +231,9 @@ export class Signer {
     );
   }
 
-  /** Call it when a sync begins. Call the returned function when that sync ends; it sends the signatures. */
-  release(): () => void {
+  /** Call it when a sync begins. Call the returned function when that sync ends; it sends the signatures, unless they still wait. */
+  release(): (() => void) | undefined {
+    if (this.joiningUntil !== undefined) return undefined;
     const unsent = this.#unsent;
     this.#unsent = [];
     return () => {
@@ -264,7 +282,7 @@ export class Signer {
     this.#byKey.delete(this.#ownKey);
     this.#ownKey = keyOf(block.digest);
     this.#byKey.set(this.#ownKey, block);
-    this.#hold(now);
+    this.#hold(block, now);
     this.#own = { author: block.author, round: block.round, digest: block.digest, isDurable: true };
   }
 

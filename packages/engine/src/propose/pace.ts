@@ -52,6 +52,8 @@ export class Pace {
   /** Own commands that were committed since the last block, and when the last of them was. */
   #committed = 0;
   #committedAt: Millis = 0;
+  /** Duration of all turns. */
+  workedMs: Millis = 0;
   /** Of this member and the linked ones. */
   linkedStake: number;
   /** When to call `next` again; `Infinity` if only an input can change the result. */
@@ -97,6 +99,7 @@ export class Pace {
 
   measuredTurn(ms: Millis): void {
     this.#workMs += ms;
+    this.workedMs += ms;
   }
 
   /**

@@ -1,0 +1,57 @@
+// Busy members sign the proposals of a round together. Simulated turns take no time, so each one reports a fixed duration.
+import { encodeCommand, encodeUtf8 } from "@quorate/core";
+import { World } from "@quorate/sim";
+import { afterEach, expect, it, vi } from "vitest";
+import { Pace } from "../src/propose/pace.ts";
+import { committeeOf } from "./committee.ts";
+
+const MEMBERS = 10;
+const WRITES = 8;
+const words = ["SET", "k", "v"].map(encodeUtf8);
+const COMMAND = encodeCommand({
+  words,
+  notAfter: Number.MAX_SAFE_INTEGER,
+  session: undefined,
+  user: "",
+  clientSignature: undefined,
+});
+
+afterEach(() => void vi.restoreAllMocks());
+
+/** The mean checks of a member and the latency, for a lone write. */
+function loneWrites(turnMs: number, slowFactor: number) {
+  vi.spyOn(Pace.prototype, "measuredTurn").mockImplementation(function (this: Pace) {
+    this.workedMs += turnMs;
+  });
+  const world = new World({
+    seed: 1,
+    committee: committeeOf(MEMBERS, 0, 3),
+    delays: { kind: "even", from: 5, to: 20 },
+  });
+  const { events, replicas } = world;
+  world.network.slow(MEMBERS - 1, slowFactor);
+  events.runUntil(1500);
+  const write = () => {
+    for (let count = 0; count < WRITES; count++) {
+      let isAnswered = false;
+      replicas[0]!.submit(COMMAND, ({ kind }) => (isAnswered = kind === "reply"));
+      events.runUntil(events.now + 5000, () => isAnswered);
+      expect(isAnswered).toBe(true);
+    }
+    return { checks: replicas.reduce((sum, { runtime }) => sum + runtime!.counters.checks, 0), now: events.now };
+  };
+  const [before, after] = [write(), write()];
+  return { checks: (after.checks - before.checks) / MEMBERS / WRITES, latencyMs: (after.now - before.now) / WRITES };
+}
+
+it("a busy member of ten checks at most 16 signatures for a lone write, although the proposals arrive far apart", () => {
+  expect(loneWrites(0, 1).checks).toBeGreaterThan(22);
+  expect(loneWrites(1, 1).checks).toBeLessThanOrEqual(16);
+});
+
+it.each([3, 20])(
+  "that wait adds less than a tenth to the latency when a member's messages take %i times as long",
+  (factor) => {
+    expect(loneWrites(1, factor).latencyMs).toBeLessThan(1.1 * loneWrites(0, factor).latencyMs);
+  },
+);
