@@ -42,7 +42,12 @@ export class EpochCore {
   #areRoundsWanted = false;
   #isCheckpointWanted = false;
 
-  constructor({ committee, origin, rules, self }: EngineOptions, submissions: PayloadSource, mark: MarkListener) {
+  constructor(
+    { committee, origin, rules, self }: EngineOptions,
+    submissions: PayloadSource,
+    mark: MarkListener,
+    accepted?: (payload: Uint8Array) => void,
+  ) {
     this.committee = committee;
     this.self = self;
     this.rules = rules;
@@ -57,7 +62,10 @@ export class EpochCore {
     this.pace = new Pace(committee, self, this.dag);
     this.intake = new Intake(committee, self, this.dag, {
       horizon: () => this.log.horizon,
-      accepted: (block) => this.#accepted(block),
+      accepted: (block) => {
+        this.#accepted(block);
+        if (block.commands > 0) accepted?.(block.payload);
+      },
     });
   }
 

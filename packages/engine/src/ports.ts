@@ -181,6 +181,8 @@ export interface Ports<T extends Ticket = Ticket> {
   readonly crypto?: Crypto;
   /** The runtime adds to these counters. Default: new ones. */
   readonly counters?: Counters;
+  /** Called with the payload of each accepted block that has commands. A commit will probably contain it soon. */
+  readonly accepted?: ((payload: Uint8Array) => void) | undefined;
   /** Called when `Runtime.needsState` has changed. */
   needChanged?(): void;
   /** Called each time that the engine takes a rare path. */

@@ -130,7 +130,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#ports = ports;
     this.#submissions = new Submissions<T>(committee.members.length, rules, tuning, () => this.#plan());
     const { links, log, machine, mark = () => undefined } = ports;
-    this.#core = new EpochCore(options, this.#submissions, mark);
+    this.#core = new EpochCore(options, this.#submissions, mark, ports.accepted);
     this.counters = ports.counters ?? newCounters();
     this.#appliedPoint = this.#core.log.point;
     this.#clock = new ClusterClock(committee, self);

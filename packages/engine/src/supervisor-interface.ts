@@ -88,6 +88,8 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
   keepEnd(end: Uint8Array): void;
   /** Runs a command that an observer has forwarded, like that of an own client. `answer` may be called before this returns. */
   execute(command: Uint8Array, answer: (result: Forwarded) => void, from: MemberNumber): void;
+  /** See `Ports.accepted`. */
+  readonly accepted?: (payload: Uint8Array) => void;
   /** Called when `epoch`, `self`, `role` or `peers` may have changed. */
   changed?(): void;
   readonly mark?: MarkListener;

@@ -948,6 +948,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         machine: machineOf(epoch, machine, this.#history, (timeBefore, at) => {
           if (this.#stateSource.isWaiting) this.#stateSource.applied(timeBefore, at, loop.now());
         }),
+        accepted: this.#ports.accepted,
         needChanged: () => this.#plan(),
         crypto: cryptoOf(epoch, self, keys),
         counters: this.counters,

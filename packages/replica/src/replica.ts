@@ -12,15 +12,18 @@ import {
   ConfigurationError,
   checkLevel,
   DEFAULT_LIMITS,
+  decodeCommand,
   type Epoch,
   type EpochMember,
   type Genesis,
   genesisHash,
+  isRejection,
   type Limits,
   type MemberNumber,
   type Millis,
   type Proof,
 } from "@quorate/core";
+import { commandsOf } from "@quorate/engine";
 import {
   type ByteString,
   type Census,
@@ -189,6 +192,7 @@ class OpenReplica implements OpenedReplica {
   readonly #log: Log;
   readonly #began: Millis;
   readonly #listeners = new Set<CommitListener>();
+  readonly #blockListeners = new Set<(commands: readonly Words[]) => void>();
   readonly #scriptListeners = new Set<(words: readonly ByteString[]) => void>();
   readonly #messageListeners = new Set<(messages: readonly Message[]) => void>();
   readonly #memberListeners = new Set<() => void>();
@@ -435,6 +439,18 @@ class OpenReplica implements OpenedReplica {
     return () => this.#messageListeners.delete(listener);
   }
 
+  onBlock(listener: (commands: readonly Words[]) => void): () => void {
+    this.#blockListeners.add(listener);
+    return () => this.#blockListeners.delete(listener);
+  }
+
+  #accepted(payload: Uint8Array): void {
+    if (this.#blockListeners.size === 0) return;
+    const decoded = commandsOf(payload).map(decodeCommand);
+    const commands = decoded.flatMap((command) => (isRejection(command) ? [] : [command.words]));
+    for (const listener of this.#blockListeners) listener(commands);
+  }
+
   onScriptCall(listener: (words: readonly ByteString[]) => void): () => void {
     this.#scriptListeners.add(listener);
     return () => this.#scriptListeners.delete(listener);
@@ -645,6 +661,7 @@ class OpenReplica implements OpenedReplica {
         this.#log.warn({ pressure }, "free space of the data directory");
         this.#pressure = pressure;
       },
+      onBlock: (payload) => this.#accepted(payload),
       onCommit: (index) => this.#committed(index),
       onPlace: (place) => {
         this.#place = place;

@@ -163,6 +163,11 @@ export interface RunningReplica {
   onMembers(listener: () => void): () => void;
   /** Called after each applied commit. Listeners must be fast. Returns a function that removes the listener. */
   onCommit(listener: CommitListener): () => void;
+  /**
+   * Called on a member with the commands of each block, before a commit orders them. They are unchecked, and may never run.
+   * Listeners must be fast. Returns a function that removes the listener.
+   */
+  onBlock?(listener: (commands: readonly Words[]) => void): () => void;
   /** Called with the messages of PUBLISH of each applied commit. Returns a function that removes the listener. */
   onMessages(listener: (messages: readonly Message[]) => void): () => void;
   /** Called with each command of the scripts that this replica takes. Returns a function that removes the listener. */

@@ -25,16 +25,20 @@ export const ledgerService: Service<"ledger"> = {
       return { ...(data as object), stake: completeStake(stake, founders) };
     },
     async loadModule(data) {
-      const [{ createLedgerModule }, { nativeRecover }] = await Promise.all([
+      const [{ createLedgerModule }, { nativeRecover }, { earlyRecovery }] = await Promise.all([
         import("./module/index.ts"),
         import("./recover.ts"),
+        import("./early-recovery.ts"),
       ]);
-      return createLedgerModule(readSettings(data), nativeRecover());
+      return createLedgerModule(readSettings(data), earlyRecovery?.recover ?? nativeRecover());
     },
   },
   async start(host) {
-    if (stakeIn(host.replica.genesis.services?.["ledger"]) !== undefined)
-      (await import("./stake/validator.ts")).startValidator(host);
+    const data = host.replica.genesis.services?.["ledger"];
+    if (data === undefined) return;
+    const { earlyRecovery } = await import("./early-recovery.ts");
+    if (earlyRecovery !== undefined) host.replica.onBlock?.((commands) => earlyRecovery.expect(commands));
+    if (stakeIn(data) !== undefined) (await import("./stake/validator.ts")).startValidator(host);
   },
   async routes(host) {
     if (host.replica.genesis.services?.["ledger"] === undefined) return [];

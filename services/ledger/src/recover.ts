@@ -6,6 +6,8 @@ interface Bindings {
   ecdsaRecover(signature: Uint8Array, parity: number, hash: Uint8Array, isCompressed: boolean): Uint8Array;
 }
 
+export const bindingsPath = (): string => createRequire(import.meta.url).resolve("secp256k1/bindings");
+
 export function nativeRecover(): RecoverKey | undefined {
   const bindings = unlessRefused((): Bindings => createRequire(import.meta.url)("secp256k1/bindings"));
   return (

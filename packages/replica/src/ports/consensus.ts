@@ -59,7 +59,17 @@ import { type ConsensusStatus, readinessOf, type Standing, statusOf, waitingOf }
 export interface ConsensusOptions
   extends Pick<
     InstanceOptions,
-    "admit" | "clock" | "execute" | "keys" | "log" | "name" | "observer" | "onCommit" | "onFailure" | "onPlace"
+    | "admit"
+    | "clock"
+    | "execute"
+    | "keys"
+    | "log"
+    | "name"
+    | "observer"
+    | "onBlock"
+    | "onCommit"
+    | "onFailure"
+    | "onPlace"
   > {
   readonly machine: Machine;
   readonly store: LmdbStore;
@@ -161,6 +171,7 @@ export class Consensus {
       keys,
       keepEnd: (end) => ends.append(end),
       execute: options.execute,
+      accepted: options.onBlock,
       changed: () => this.#placeChanged(),
       machine: this.#machine,
       mark: (mark, facts) => this.#logMark(mark, facts),

@@ -34,6 +34,8 @@ export interface InstanceOptions extends StateOptions {
   readonly clock: Clock;
   readonly observer: ReplicaObserver;
   readonly onPressure: (pressure: SpacePressure) => void;
+  /** Called with the payload of each accepted block that has commands. */
+  readonly onBlock: (payload: Uint8Array) => void;
   readonly onCommit: (index: CommitIndex) => void;
   /** Called at the start, and whenever the place may have changed. */
   readonly onPlace: (place: Place) => void;
