@@ -1,14 +1,13 @@
 // Validators of CometBFT with its example key-value store, for comparison. They are tuned for latency.
-import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Address, printAddress } from "@quorate/server";
-import { ROOT } from "./bundle.ts";
+import { buildWithGo } from "./go.ts";
 import { Members } from "./members.ts";
 import type { Network } from "./network.ts";
 
 export const COMETBFT_VERSION = "v0.38.21";
-const PROGRAM = join(ROOT, ".campaign", `cometbft-${COMETBFT_VERSION}`, "cometbft");
 
 /** Values of config.toml. */
 const TUNING = {
@@ -28,27 +27,18 @@ const TUNING = {
   timeout_broadcast_tx_commit: '"60s"',
 };
 
-/** Builds CometBFT on first use. Returns false if Go is not installed. */
-export function buildCometBft(): boolean {
-  if (existsSync(PROGRAM)) return true;
-  if (spawnSync("go", ["version"]).status !== 0) return false;
-  console.error(`bench: building CometBFT ${COMETBFT_VERSION}, which takes a few minutes`);
-  execFileSync("go", ["install", `github.com/cometbft/cometbft/cmd/cometbft@${COMETBFT_VERSION}`], {
-    env: { ...process.env, GOBIN: dirname(PROGRAM) },
-    stdio: ["ignore", 2, 2],
-  });
-  return true;
-}
+export const buildCometBft = (): string | undefined =>
+  buildWithGo("github.com/cometbft/cometbft/cmd/cometbft", COMETBFT_VERSION);
 
 /** Resolves when all validators serve. Clients use the `http` address for JSON-RPC. */
-export async function startCometBft(network: Network): Promise<Members> {
+export async function startCometBft(program: string, network: Network): Promise<Members> {
   const members = new Members(network, {
     name: "cometbft",
-    command: (_, folder) => [PROGRAM, "node", "--home", folder, "--proxy_app", "persistent_kvstore"],
+    command: (_, folder) => [program, "node", "--home", folder, "--proxy_app", "persistent_kvstore"],
     ready: /Started node/,
   });
   const run = (...args: readonly string[]): string =>
-    execFileSync(PROGRAM, args, { encoding: "utf8", env: { HOME: members.directory } }).trim();
+    execFileSync(program, args, { encoding: "utf8", env: { HOME: members.directory } }).trim();
   const cluster = dirname(members.folderOf(0));
   run("testnet", "--v", String(network.members.length), "--o", cluster);
   const peers = network.members.map(({ peer }, index) => {

@@ -2,6 +2,7 @@
 import { endScope, RespClient } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { cpuSeconds } from "./cpu-seconds.ts";
+import { warmUntilSteady } from "./steady.ts";
 
 const COMMANDS = 30_000;
 const CONNECTIONS = 12;
@@ -19,13 +20,14 @@ export async function benchVotes(runs: number): Promise<object[]> {
       Array.from({ length: CONNECTIONS }, (_, at) => RespClient.connect(cluster.redisPort(at % cluster.size))),
     );
     const micros = new Map<string, number[]>();
-    // The first run warms the replicas up.
-    for (let run = 0; run <= runs; run++) {
+    let run = 0;
+    const measureAll = async (): Promise<number> => {
+      run++;
       const measure = async (name: string, commands: readonly Words[]): Promise<void> => {
         const before = totalCpuSeconds(cluster);
         await send(clients, commands);
         const each = (1e6 * (totalCpuSeconds(cluster) - before)) / commands.length;
-        if (run > 0) micros.set(name, [...(micros.get(name) ?? []), each]);
+        micros.set(name, [...(micros.get(name) ?? []), each]);
       };
       // As ballots do, each SET adds a record.
       await measure(
@@ -33,7 +35,11 @@ export async function benchVotes(runs: number): Promise<object[]> {
         Array.from({ length: COMMANDS }, (_, at) => ["SET", `key:${run}:${at}`, "yes"]),
       );
       for (const voters of PANELS) await measure(`ballot, panel of ${voters}`, await openVotes(clients, voters));
-    }
+      return [...micros.values()].reduce((sum, each) => sum + each.at(-1)!, 0);
+    };
+    await warmUntilSteady(measureAll);
+    micros.clear();
+    for (let count = 0; count < runs; count++) await measureAll();
     const median = (name: string): number => micros.get(name)!.toSorted((left, right) => left - right)[runs >> 1]!;
     return [...micros.keys()].map((command) => {
       const ratio = median(command) / median("SET");

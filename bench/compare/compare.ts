@@ -10,6 +10,7 @@ import { copyBundle, ROOT } from "../cluster/bundle.ts";
 import { etcdVersion, startEtcd } from "../cluster/etcd.ts";
 import { type Members, startReplicas } from "../cluster/members.ts";
 import { type Network, onLoopback } from "../cluster/network.ts";
+import { warmUntilSteady } from "../cluster/steady.ts";
 import type { LoadOptions, LoadResult } from "./messages.ts";
 
 type Load = Pick<LoadOptions, "connections" | "pipeline" | "operation">;
@@ -28,9 +29,10 @@ const WARM_UP_MS = 500;
 const MEASURED_MS = 6_000;
 /** Reads need all keys. */
 const FILLING: Load = { connections: 64, pipeline: 16, operation: "write" };
-/** The compiler of Node.js optimises what has run often, so the first commands do not count. */
 const WARMING: Load = { connections: 64, pipeline: 1, operation: "write" };
-const WARMING_MS = 15_000;
+const WARMING_MS = 5_000;
+/** For a load with one connection, after that with many. */
+const LONE_WARMING_MS = 2_000;
 const FILLING_MS = 4_000;
 
 export interface System {
@@ -81,7 +83,7 @@ export async function withBoth<T>(use: (systems: readonly System[]) => Promise<T
 
 export async function warmUp(system: System): Promise<void> {
   await measure(system, FILLING, FILLING_MS);
-  await measure(system, WARMING, WARMING_MS);
+  await warmUntilSteady(async () => (await measure(system, WARMING, WARMING_MS)).cpu);
 }
 
 interface Comparison {
@@ -92,6 +94,9 @@ interface Comparison {
 }
 
 export async function measureInTurns(systems: readonly System[], load: Load, runs: number): Promise<Comparison> {
+  // A single command takes other paths through the code.
+  if (load.connections === 1)
+    for (const system of systems) await warmUntilSteady(async () => (await measure(system, load, LONE_WARMING_MS)).cpu);
   const measured = systems.map((): Measured[] => []);
   for (let run = 0; run < runs; run++)
     for (const [at, system] of systems.entries()) measured[at]!.push(await measure(system, load, MEASURED_MS, run));

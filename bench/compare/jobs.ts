@@ -4,14 +4,14 @@ import { Queue, Worker } from "bullmq";
 import { copyBundle } from "../cluster/bundle.ts";
 import { Members, startReplicas } from "../cluster/members.ts";
 import { type Network, onLoopback } from "../cluster/network.ts";
-import { medianOf } from "./compare.ts";
+import { warmUntilSteady } from "../cluster/steady.ts";
+import { cpuMicros, medianOf } from "./compare.ts";
 
 /** With fewer jobs, a run of Redis would mostly measure how the worker starts. */
 const JOBS = 5_000;
 const BATCH = 100;
 /** Batches that are being added at the same time. */
 const PRODUCERS = 4;
-const WARMING_RUNS = 4;
 const CONCURRENCIES = [1, 10, 50];
 
 export interface System {
@@ -27,7 +27,13 @@ export async function benchJobs(runs: number): Promise<object[]> {
   const systems: System[] = [{ name: "Quorate", network, members: await startReplicas(network, bundle) }];
   if (spawnSync("redis-server", ["--version"]).status === 0) systems.push(await startRedis());
   try {
-    for (const system of systems) for (let run = 0; run < WARMING_RUNS; run++) await jobsPerSecond(system, 50);
+    for (const system of systems)
+      await warmUntilSteady(async () => {
+        const used = (): number => cpuMicros(system.members, system.network.members.length);
+        const before = used();
+        await jobsPerSecond(system, 50);
+        return used() - before;
+      });
     const rows: object[] = [];
     for (const concurrency of CONCURRENCIES) {
       const rates = systems.map((): number[] => []);

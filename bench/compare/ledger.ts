@@ -1,31 +1,34 @@
-// Signed ERC-20 transfers through JSON-RPC, each until its receipt, on four Byzantine-tolerant replicas. Beside them: SET on the
-// same replicas, and unsigned writes to four validators of CometBFT. The loads take turns. Further rows have swaps, and
-// the time of a message to another chain.
-import { once } from "node:events";
-import { connect } from "node:net";
-import type { Address } from "@quorate/server";
+// Signed ERC-20 transfers through JSON-RPC on four Byzantine-tolerant replicas. Each client waits for its receipt, or until a block
+// shows its transaction. Beside them: SET on the same replicas, the same transfers on one geth, and unsigned writes to four validators
+// of CometBFT. The loads take turns. Further rows have swaps, and the time of a message to another chain.
 import { tokenCreationCode } from "../../services/ledger/test/programs/token.ts";
-import { request, rpc } from "../../services/ledger/test/rpc.ts";
+import { request } from "../../services/ledger/test/rpc.ts";
 import { type Fields, ledgerOf, Wallet, word } from "../../services/ledger/test/wallet.ts";
 import { copyBundle } from "../cluster/bundle.ts";
 import { buildCometBft, COMETBFT_VERSION, startCometBft } from "../cluster/cometbft.ts";
+import { buildGeth, GETH_VERSION, startGeth } from "../cluster/geth.ts";
 import { startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
+import { warmUntilSteady } from "../cluster/steady.ts";
 import { messageRow } from "./bridge.ts";
 import { cpuMicros, measure, medianOf, type System } from "./compare.ts";
+import { BlockFollower, RpcClient } from "./rpc-client.ts";
 import { openPool } from "./uniswap.ts";
 
 const MEMBERS = 4;
 const CLIENTS = 64;
 const MEASURED_MS = 6000;
-/** The compiler of Node.js optimises what has run often, so the first turns do not count. */
-const WARMING_TURNS = 2;
 /** Requests are made before the measurement. A client that has sent all of its own ends early. */
 const REQUESTS = 20_000;
 const REQUESTS_OF_CLIENT_MAX = 3000;
 const TRANSFER = "0xa9059cbb";
+/** In wei. Geth takes no free transaction. */
+const GETH_PRICE = 2_000_000_000;
 
-type Cluster = Pick<System, "members" | "network">;
+interface Cluster extends Pick<System, "members" | "network"> {
+  /** Of JSON-RPC. */
+  readonly path: string;
+}
 
 interface Figures {
   readonly perSecond: number;
@@ -36,31 +39,46 @@ interface Figures {
 
 interface Load {
   readonly name: string;
+  /** It has one process, instead of the members. */
+  readonly isAlone?: boolean;
   /** The clients use the first `running` members. */
   run(running: number, clients: number): Promise<Figures>;
 }
 
+const newWallets = (): Wallet[] => Array.from({ length: CLIENTS }, (_, at) => new Wallet(at + 1));
+
 export async function benchLedger(): Promise<object[]> {
-  const hasPeer = buildCometBft();
-  if (!hasPeer) console.error("bench: Go is not installed, so CometBFT is left out");
-  const wallets = Array.from({ length: CLIENTS }, (_, at) => new Wallet(at + 1));
-  const [bundle, network] = [await copyBundle(), await onLoopback(MEMBERS)];
+  const [cometBft, geth] = [buildCometBft(), buildGeth()];
+  const wallets = newWallets();
+  const bundle = await copyBundle();
   const clusters: Cluster[] = [];
+  const start = async (
+    size: number,
+    path: string,
+    run: (network: Cluster["network"]) => Promise<Cluster["members"]>,
+  ) => {
+    const network = await onLoopback(size);
+    clusters.push({ network, path, members: await run(network) });
+    return clusters.at(-1)!;
+  };
   try {
-    const members = await startReplicas(network, bundle, 1, undefined, { ledger: ledgerOf(wallets) });
-    clusters.push({ network, members });
-    const loads = [sets({ network, members }), await transfers({ network, members }, wallets)];
-    if (hasPeer) {
-      const other = await onLoopback(MEMBERS);
-      clusters.push({ network: other, members: await startCometBft(other) });
-      loads.push(unsignedWrites(clusters[1]!));
-    }
-    const swapOf = await openPool(urlOf({ network, members }), wallets);
-    const all = loads.toSpliced(2, 0, transactions("swap in Uniswap v2", { network, members }, wallets, swapOf));
-    for (let turn = 0; turn < WARMING_TURNS; turn++) await rowsOf(all, MEMBERS, [CLIENTS]);
+    const own = await start(MEMBERS, "/eth", (network) =>
+      startReplicas(network, bundle, 1, undefined, { ledger: ledgerOf(wallets) }),
+    );
+    const [receipts, blocks] = await transfers(own, wallets, 0);
+    const swaps = transactions("swap in Uniswap v2", own, wallets, await openPool(urlOf(own), wallets));
+    const peers =
+      cometBft === undefined
+        ? []
+        : [unsignedWrites(await start(MEMBERS, "/", (network) => startCometBft(cometBft, network)))];
+    const limits =
+      geth === undefined ? [] : await gethTransfers(await start(1, "/", (network) => startGeth(geth, network)));
+    const all = [sets(own), receipts, blocks, swaps, ...limits, ...peers];
+    for (const { run } of all) await warmUntilSteady(async () => (await run(MEMBERS, CLIENTS)).cpu);
     const rows = await rowsOf(all, MEMBERS, [CLIENTS, 1]);
-    for (const cluster of clusters) await cluster.members.kill(MEMBERS - 1);
-    rows.push(...(await rowsOf(loads, MEMBERS - 1, [CLIENTS, 1])));
+    for (const { members, network } of clusters)
+      if (network.members.length === MEMBERS) await members.kill(MEMBERS - 1);
+    rows.push(...(await rowsOf([sets(own), receipts, ...peers], MEMBERS - 1, [CLIENTS, 1])));
     await Promise.all(clusters.splice(0).map(({ members }) => members.close()));
     const empty = Object.fromEntries(Object.keys(rows[0]!).map((column) => [column, ""]));
     return [...rows, { ...empty, ...(await messageRow(bundle)) }];
@@ -75,11 +93,11 @@ async function rowsOf(loads: readonly Load[], running: number, clientCounts: rea
   const rows: object[] = [];
   for (const clients of clientCounts) {
     let first: number | undefined;
-    for (const { name, run } of loads) {
+    for (const { isAlone, name, run } of loads) {
       const { cpu, median, perSecond } = await run(running, clients);
       first ??= perSecond;
       rows.push({
-        running: `${running} of ${MEMBERS}`,
+        running: isAlone ? "1 of 1" : `${running} of ${MEMBERS}`,
         clients,
         load: name,
         "per second": Math.round(perSecond),
@@ -92,8 +110,8 @@ async function rowsOf(loads: readonly Load[], running: number, clientCounts: rea
   return rows;
 }
 
-const firstOf = ({ members, network }: Cluster, count: number): Cluster => ({
-  members,
+const firstOf = ({ network, ...cluster }: Cluster, count: number): Cluster => ({
+  ...cluster,
   network: { ...network, members: network.members.slice(0, count) },
 });
 
@@ -112,12 +130,42 @@ function urlOf({ network }: Cluster): string {
   return `http://${host}:${port}`;
 }
 
-async function transfers(cluster: Cluster, wallets: readonly Wallet[]): Promise<Load> {
-  const { raw } = wallets[0]!.sign({ data: tokenCreationCode(wallets.map(({ address }) => address)), gas: 10_000_000 });
-  const token: string = (await rpc(urlOf(cluster), "eth_sendRawTransactionSync", raw)).contractAddress;
-  return transactions("ERC-20 transfer", cluster, wallets, (_, at) => {
-    return { to: token, data: TRANSFER + word(at + 1).slice(2) + word(1).slice(2) };
+const clientOf = ({ network, path }: Cluster, at = 0): RpcClient =>
+  new RpcClient(network.members[at % network.members.length]!.http, path);
+
+async function transfers(
+  cluster: Cluster,
+  wallets: readonly Wallet[],
+  price: number,
+): Promise<readonly [receipts: Load, blocks: Load]> {
+  const data = tokenCreationCode(wallets.map(({ address }) => address));
+  const client = clientOf(cluster);
+  const { contractAddress: to } = await client.call(
+    "eth_sendRawTransactionSync",
+    wallets[0]!.sign({ data, gas: 10_000_000, price }).raw,
+  );
+  client.close();
+  const fieldsOf = (_: Wallet, at: number): Fields => ({
+    to,
+    price,
+    data: TRANSFER + word(at + 1).slice(2) + word(1).slice(2),
   });
+  return [
+    transactions("ERC-20 transfer", cluster, wallets, fieldsOf),
+    transactions("the same, following the blocks", cluster, wallets, fieldsOf, true),
+  ];
+}
+
+async function gethTransfers(cluster: Cluster): Promise<readonly Load[]> {
+  const [client, wallets] = [clientOf(cluster), newWallets()];
+  const follower = new BlockFollower(clientOf(cluster), 0);
+  const [from] = await client.call("eth_accounts");
+  for (const { address: to } of wallets)
+    await follower.see(await client.call("eth_sendTransaction", { from, to, value: `0x${(10n ** 24n).toString(16)}` }));
+  client.close();
+  await follower.close();
+  const loads = await transfers(cluster, wallets, GETH_PRICE);
+  return loads.map(({ name, run }) => ({ name: `geth ${GETH_VERSION}: ${name}`, isAlone: true, run }));
 }
 
 function transactions(
@@ -125,17 +173,18 @@ function transactions(
   cluster: Cluster,
   wallets: readonly Wallet[],
   fieldsOf: (wallet: Wallet, at: number) => Fields,
+  follows = false,
 ): Load {
   const requestOf = (client: number, at: number): object => {
     const wallet = wallets[client]!;
-    return request("eth_sendRawTransactionSync", [
+    return request(follows ? "eth_sendRawTransaction" : "eth_sendRawTransactionSync", [
       wallet.sign({ ...fieldsOf(wallet, at), nonce: wallet.nonce + at }).raw,
     ]);
   };
   return {
     name,
     async run(running, clients) {
-      const calls = { path: "/eth", success: /"status":"0x1"/, requestOf };
+      const calls = { success: follows ? /"result":"0x/ : /"status":"0x1"/, follows, requestOf };
       const { counts, ...figures } = await measureCalls(firstOf(cluster, running), clients, calls);
       for (const [client, count] of counts.entries()) wallets[client]!.nonce += count;
       return figures;
@@ -149,7 +198,7 @@ function unsignedWrites(cluster: Cluster): Load {
     ...request("broadcast_tx_commit"),
     params: { tx: btoa(`key${client}=${String(written++).padStart(100, "0")}`) },
   });
-  const calls = { path: "/", success: /"tx_result":\{"code":0.*"height":"[1-9]/, requestOf };
+  const calls = { success: /"tx_result":\{"code":0.*"height":"[1-9]/, requestOf };
   return {
     name: `CometBFT ${COMETBFT_VERSION}`,
     run: (running, clients) => measureCalls(firstOf(cluster, running), clients, calls),
@@ -157,47 +206,58 @@ function unsignedWrites(cluster: Cluster): Load {
 }
 
 interface Calls {
-  readonly path: string;
   /** Any other answer ends the benchmark. */
   readonly success: RegExp;
+  /** The answer has the hash of a transaction, and the client waits until a block shows it. */
+  readonly follows?: boolean;
   requestOf(client: number, at: number): object;
 }
 
 /** Each client sends one request after the other. `counts` has the number of answers of each client. */
-async function measureCalls({ members, network }: Cluster, clients: number, calls: Calls) {
+async function measureCalls(cluster: Cluster, clients: number, calls: Calls) {
+  const { members, network } = cluster;
   const length = Math.min(REQUESTS / clients, REQUESTS_OF_CLIENT_MAX);
   const bodies = Array.from({ length: clients }, (_, client) =>
     Array.from({ length }, (_, at) => JSON.stringify(calls.requestOf(client, at))),
   );
-  const targets = network.members.map(({ http }) => http);
-  const [cpuBefore, start] = [cpuMicros(members, targets.length), performance.now()];
+  const follower = calls.follows ? await followBlocks(cluster) : undefined;
+  const [cpuBefore, start] = [cpuMicros(members, network.members.length), performance.now()];
   const results = await Promise.all(
-    bodies.map((own, client) => sendInTurn(targets[client % targets.length]!, calls, own, start + MEASURED_MS)),
+    bodies.map((own, client) =>
+      sendInTurn(clientOf(cluster, client), { ...calls, follower }, own, start + MEASURED_MS),
+    ),
   );
+  await follower?.close();
   const latencies = results.flat();
   return {
     perSecond: (1000 * latencies.length) / (performance.now() - start),
     median: medianOf(latencies),
-    cpu: (cpuMicros(members, targets.length) - cpuBefore) / latencies.length,
+    cpu: (cpuMicros(members, network.members.length) - cpuBefore) / latencies.length,
     counts: results.map((own) => own.length),
   };
 }
 
-/** Returns the latencies. It writes to a socket, because `fetch` would take a third of the machine. */
-async function sendInTurn({ host, port }: Address, { path, success }: Calls, bodies: readonly string[], until: number) {
-  const socket = connect({ host, port, noDelay: true }).setEncoding("latin1");
+async function followBlocks(cluster: Cluster): Promise<BlockFollower> {
+  const client = clientOf(cluster);
+  return new BlockFollower(client, Number(await client.call("eth_blockNumber")));
+}
+
+/** Returns the latencies. */
+async function sendInTurn(
+  client: RpcClient,
+  { follower, success }: Calls & { readonly follower: BlockFollower | undefined },
+  bodies: readonly string[],
+  until: number,
+): Promise<number[]> {
   const latencies: number[] = [];
   for (const body of bodies) {
     const sentAt = performance.now();
     if (sentAt > until) break;
-    socket.write(
-      `POST ${path} HTTP/1.1\r\nHost: ${host}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
-    );
-    let answer = "";
-    while (!answer.trimEnd().endsWith("}")) answer += (await once(socket, "data"))[0];
+    const answer = await client.post(body);
     if (!success.test(answer)) throw new Error(`a request failed: ${answer}`);
+    await follower?.see(JSON.parse(answer).result);
     latencies.push(performance.now() - sentAt);
   }
-  socket.destroy();
+  client.close();
   return latencies;
 }

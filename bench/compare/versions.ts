@@ -5,6 +5,7 @@ import { printAddress } from "@quorate/server";
 import { copyBundle } from "../cluster/bundle.ts";
 import { Members } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
+import { warmUntilSteady } from "../cluster/steady.ts";
 import { measure, medianOf, type System, warmUp } from "./compare.ts";
 import { writeAll } from "./medium-values.ts";
 
@@ -78,18 +79,17 @@ export async function compare(
   otherTitle = "of the other version",
   count: number = PAIRS,
 ): Promise<object> {
+  for (const system of [own!, other!]) await warmUntilSteady(async () => (await run(system, 0)).cpu);
   const pairs = [];
   // The versions take turns to run first, so that neither always pays for the order.
-  for (let pair = 0; pair <= count; pair++) {
+  for (let pair = 0; pair < count; pair++) {
     const early = pair % 2 === 1 ? await run(other!, pair) : undefined;
     pairs.push([await run(own!, pair), early ?? (await run(other!, pair))] as const);
   }
-  // The first pair warms up.
-  const counted = pairs.slice(1);
   return {
-    "CPU µs/command": Math.round(medianOf(counted.map(([a]) => a.cpu))),
-    [otherTitle]: Math.round(medianOf(counted.map(([, b]) => b.cpu))),
-    "ratio of CPU": medianOf(counted.map(([a, b]) => a.cpu / b.cpu)).toFixed(2),
-    "ratio of rates": medianOf(counted.map(([a, b]) => a.perSecond / b.perSecond)).toFixed(2),
+    "CPU µs/command": Math.round(medianOf(pairs.map(([a]) => a.cpu))),
+    [otherTitle]: Math.round(medianOf(pairs.map(([, b]) => b.cpu))),
+    "ratio of CPU": medianOf(pairs.map(([a, b]) => a.cpu / b.cpu)).toFixed(2),
+    "ratio of rates": medianOf(pairs.map(([a, b]) => a.perSecond / b.perSecond)).toFixed(2),
   };
 }

@@ -1,0 +1,22 @@
+// Peers that are written in Go. The first use builds them.
+import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { ROOT } from "./bundle.ts";
+
+/** Returns the path of the program; undefined if Go is not installed. */
+export function buildWithGo(source: string, version: string): string | undefined {
+  const name = basename(source);
+  const program = join(ROOT, ".campaign", `${name}-${version}`, name);
+  if (existsSync(program)) return program;
+  if (spawnSync("go", ["version"]).status !== 0) {
+    console.error(`bench: Go is not installed, so ${name} is left out`);
+    return undefined;
+  }
+  console.error(`bench: building ${name} ${version}, which takes a few minutes`);
+  execFileSync("go", ["install", `${source}@${version}`], {
+    env: { ...process.env, GOBIN: dirname(program) },
+    stdio: ["ignore", 2, 2],
+  });
+  return program;
+}
