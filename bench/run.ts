@@ -2,6 +2,7 @@
 //
 //   npm run bench                      latency in message delays
 //   npm run bench -- regions           latency of five simulated members on four continents, beside a leader
+//   npm run bench -- counts            calls, bytes, frames, syncs, signatures and hashes of a command; rewrites counts/counts.json
 //   npm run bench -- plain keys        selected ones
 //   npm run bench -- plain             SET, GET, INCR, HSET and LPUSH, in memory and on LMDB
 //   npm run bench -- machine           commands in memory, up to a million keys (`machine 10000`: up to 10,000)
@@ -23,7 +24,7 @@
 //   npm run bench -- round-cost        signature checks and bytes of a round, for 4 to 100 simulated members (`round-cost 30`: up to 30)
 //   npm run bench -- flood             writes of three members of a guarded cluster while the fourth one floods, three runs
 //   npm run bench -- encryption        writes with and without encryption at rest, five pairs of runs (`encryption 1`: one pair)
-//   npm run bench -- ledger            ERC-20 transfers and swaps beside SET and CometBFT, also with a killed replica; a bridge
+//   npm run bench -- ledger            ERC-20 transfers and swaps beside SET, geth and CometBFT, also with a killed replica; a bridge
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
 //   npm run bench -- votes             CPU time of a ballot beside that of a SET, three runs
@@ -53,6 +54,7 @@ import { benchLargeValues } from "./compare/large-values.ts";
 import { benchMediumValues } from "./compare/medium-values.ts";
 import { benchPermissions } from "./compare/permissions.ts";
 import { benchVersions } from "./compare/versions.ts";
+import { benchCounts } from "./counts/counts.ts";
 import { benchLatency, SEED } from "./latency.ts";
 import { benchKeySpace } from "./micro/key-space.ts";
 import { benchCollections, benchKeys, benchLongest, benchMap } from "./micro/machine.ts";
@@ -79,6 +81,7 @@ const several = (tables: Findings["tables"]): Findings => ({ tables, notes: [] }
 const sections: Readonly<Record<string, (argument: string | undefined) => Promise<Result> | Result>> = {
   latency: () => benchLatency(),
   regions: () => benchRegions(),
+  counts: () => benchCounts(),
   plain: () => benchPlainCommands(),
   machine: (keys) => {
     const most = keys === undefined ? MILLION : Number(keys);
