@@ -66,6 +66,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
     GUIDES,
   ],
   "docs/members.md": ["packages/node/test/members/verbs.all.test.ts", GUIDES],
+  "docs/moving-in.md": ["services/ledger/test/moving-in.ts"],
   "docs/observers.md": ["packages/node/test/members/observers.all.test.ts"],
   "docs/operations.md": ["packages/node/test/cli/recover.all.test.ts", GUIDES],
   "docs/performance.md": [GUIDES],

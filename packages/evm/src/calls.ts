@@ -2,7 +2,7 @@
 import { RLP } from "@ethereumjs/rlp";
 import { concatBytes } from "@noble/hashes/utils.js";
 import { type Address, fromBigInt, fromHex, keccak, NO_BYTES, toAddress, toHex, wordsIn } from "./bytes.ts";
-import { Code, INIT_CODE_BYTES_MAX } from "./code.ts";
+import { Code, initCodeBytesMax } from "./code.ts";
 import { type Frame, type Message, tracedCall } from "./frame.ts";
 import type { Refusal } from "./host.ts";
 import { CODE_BYTES_PER_STEP, type OpenAccount } from "./journal.ts";
@@ -84,7 +84,7 @@ export function create(frame: Frame, hasSalt: boolean): Message | undefined {
   const value = frame.pop();
   const code = frame.popArea();
   const salt = hasSalt ? frame.pop() : undefined;
-  if (code.length > INIT_CODE_BYTES_MAX) return frame.end("code-too-large");
+  if (code.length > initCodeBytesMax(frame.environment.block)) return frame.end("code-too-large");
   frame.charge((hasSalt ? 8 : 2) * wordsIn(code.length));
   meter.spend((2 * code.length) / CODE_BYTES_PER_STEP);
   frame.returnData = NO_BYTES;

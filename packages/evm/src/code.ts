@@ -2,7 +2,11 @@
 import { type Address, NO_BYTES, padded, toBigInt, toHex } from "./bytes.ts";
 
 export const CODE_BYTES_MAX = 24_576;
-export const INIT_CODE_BYTES_MAX: number = 2 * CODE_BYTES_MAX;
+export const initCodeBytesMax = ({
+  codeBytesMax = CODE_BYTES_MAX,
+}: {
+  readonly codeBytesMax?: number | undefined;
+}): number => 2 * codeBytesMax;
 /** Followed by an address (EIP-7702). */
 export const DELEGATION_PREFIX = "0xef0100";
 

@@ -1,7 +1,7 @@
 // Validates and executes one transaction by the rules of Osaka. It only reads the state, and returns the writes.
 import { type Address, fromHex, NO_BYTES, wordsIn } from "./bytes.ts";
 import { createdAddress, NONCE_MAX } from "./calls.ts";
-import { Code, DELEGATION_PREFIX, INIT_CODE_BYTES_MAX } from "./code.ts";
+import { Code, DELEGATION_PREFIX, initCodeBytesMax } from "./code.ts";
 import type { Environment, Message } from "./frame.ts";
 import type { Block, Executed, ExecuteOptions, Invalid, InvalidReason, WorldState } from "./host.ts";
 import { Journal, type OpenAccount } from "./journal.ts";
@@ -93,10 +93,11 @@ function checkFields(
   const { chainId = block.chainId, nonce, gas, data, maxFeePerGas, maxPriorityFeePerGas } = transaction;
   if (chainId !== block.chainId) return invalid("wrong-chain", chainId, block.chainId);
   if (nonce === NONCE_MAX) return invalid("nonce-max", nonce, NONCE_MAX - 1n);
-  if (!usesCancun && gas > TRANSACTION_GAS_MAX) return invalid("gas-too-high", gas, TRANSACTION_GAS_MAX);
+  const { transactionGasMax = TRANSACTION_GAS_MAX } = block;
+  if (!usesCancun && gas > transactionGasMax) return invalid("gas-too-high", gas, transactionGasMax);
   if (gas > block.gasLimit) return invalid("gas-too-high", gas, block.gasLimit);
-  if (transaction.to === undefined && data.length > INIT_CODE_BYTES_MAX)
-    return invalid("init-code-too-large", data.length, INIT_CODE_BYTES_MAX);
+  if (transaction.to === undefined && data.length > initCodeBytesMax(block))
+    return invalid("init-code-too-large", data.length, initCodeBytesMax(block));
   if (gas < least.intrinsic) return invalid("intrinsic-gas", gas, least.intrinsic);
   if (gas < least.floor) return invalid("floor-gas", gas, least.floor);
   if (maxPriorityFeePerGas > maxFeePerGas) return invalid("tip-above-fee-cap", maxPriorityFeePerGas, maxFeePerGas);

@@ -30,6 +30,10 @@ export interface Block {
   readonly gasLimit: bigint;
   readonly baseFee: bigint;
   readonly prevRandao: bigint;
+  /** Default: Ethereum's limit. The code of a creation may be twice as large. */
+  readonly codeBytesMax?: number | undefined;
+  /** Default: Ethereum's limit. */
+  readonly transactionGasMax?: number | undefined;
 }
 
 export interface ExecuteOptions {

@@ -36,8 +36,9 @@ export type {
 } from "./host.ts";
 export { GAS, OPCODES } from "./opcodes.ts";
 export { precompileAt } from "./precompiles/index.ts";
-export { rlpView } from "./rlp.ts";
+export { encodeRlp, rlpView } from "./rlp.ts";
 export { type RecoverKey, recoverKey, unlessRefused } from "./signature.ts";
 export { encodeTransaction, Signer } from "./signer.ts";
+export { SortedTrie } from "./sorted-trie.ts";
 export { decodeTransaction, type SignedTransaction, senderOf, type Transaction, typed } from "./transaction.ts";
 export { listItem, listPath, listRoot, trieRoot } from "./trie.ts";

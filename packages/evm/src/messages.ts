@@ -65,7 +65,7 @@ function advance(frame: Frame): Message | undefined {
 
 function depositCode(frame: Frame): undefined {
   const { output } = frame;
-  if (output.length > CODE_BYTES_MAX) return frame.end("code-too-large");
+  if (output.length > (frame.environment.block.codeBytesMax ?? CODE_BYTES_MAX)) return frame.end("code-too-large");
   if (output[0] === RESERVED_FIRST_BYTE) return frame.end("invalid-code");
   if ((frame.gas -= CODE_BYTE_GAS * output.length) < 0) return frame.end("out-of-gas");
   frame.environment.journal.setCode(frame.message.self, output);

@@ -81,13 +81,13 @@ function node(leaves: readonly Leaf[], depth: number, trail?: Trail): RlpItem {
   return items;
 }
 
-function path(digits: string, isLeaf: boolean): Uint8Array {
+export function path(digits: string, isLeaf: boolean): Uint8Array {
   const isOdd = digits.length % 2 === 1;
   return fromHex(`0x${(isLeaf ? 2 : 0) + (isOdd ? 1 : 0)}${isOdd ? "" : "0"}${digits}`);
 }
 
 /** A node that is shorter than a hash stays in its parent. */
-function reference(made: RlpItem): RlpItem {
+export function reference(made: RlpItem): RlpItem {
   const encoded = rlpView(made);
   return encoded.length < 32 ? made : keccak(encoded);
 }

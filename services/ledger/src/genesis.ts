@@ -1,7 +1,7 @@
 // The ledger's section of the genesis, as JSON.
 import { ConfigurationError, MEMBERS_MAX } from "@quorate/core";
 import { z } from "zod";
-import type { LedgerSettings } from "./module/settings.ts";
+import { CODE_BYTES_DEFAULT, CODE_BYTES_MAX, type LedgerSettings } from "./module/settings.ts";
 import { CANDIDATES_MAX, SEATS_MIN, VALIDATORS } from "./module/stake/settings.ts";
 
 export const DEVELOPMENT_MNEMONIC = "test test test test test test test test test test test junk";
@@ -23,12 +23,14 @@ const DEVELOPMENT_ACCOUNTS: readonly string[] = [
 export interface LedgerGenesis {
   readonly chainId: number;
   readonly allocations: Readonly<Record<string, { readonly balance: string }>>;
+  readonly requiresChainId?: boolean;
   readonly stake?: Readonly<Record<string, unknown>>;
 }
 
 /** For `quorate local`: each account has 10,000 ether. */
 export const DEVELOPMENT_LEDGER: LedgerGenesis = {
   chainId: 1337,
+  requiresChainId: false,
   allocations: Object.fromEntries(DEVELOPMENT_ACCOUNTS.map((address) => [address, { balance: `${10n ** 22n}` }])),
 };
 
@@ -53,6 +55,8 @@ const DAY = 24 * 3600;
 /** The bounds of the contract. */
 const STAKED_SUPPLY_MAX = 2n ** 128n - 1n;
 const GAS_PRICE_MAX = 10n ** 13n;
+/** The limit of Ethereum, and the highest one. More gas would buy too much memory. */
+const [TRANSACTION_GAS_DEFAULT, TRANSACTION_GAS_MAX] = [2 ** 24, 2 ** 28];
 const WORD_MAX = 2n ** 256n - 1n;
 
 function schema() {
@@ -63,7 +67,9 @@ function schema() {
       .transform((text) => text.toLowerCase() as `0x${string}`);
   const address = hex(/^0x[\da-f]{40}$/i, "give an address: 0x and 40 digits");
   const word = hex(/^(\d{1,77}|0x[\da-f]{1,64})$/i, 'give a number as a string: "1000" or "0x3e8"').transform(BigInt);
-  const code = hex(/^0x([\da-f]{2}){1,24576}$/i, "give 1 to 24,576 bytes in hexadecimal");
+  const code = hex(/^0x[\da-f]+$/i, "give bytes in hexadecimal").refine((text) => text.length % 2 === 0, {
+    error: "give whole bytes",
+  });
   const seconds = (least: number) =>
     z
       .int()
@@ -96,6 +102,7 @@ function schema() {
   const allocation = z
     .strictObject({
       balance: word.default(0n),
+      nonce: z.int().min(0).transform(BigInt).optional(),
       code: code.optional(),
       storage: z.record(hex(/^0x[\da-f]{1,64}$/i, "give a slot in hexadecimal"), word).optional(),
     })
@@ -106,6 +113,15 @@ function schema() {
       .min(1)
       .max(2 ** 47),
     allocations: z.record(address, allocation).default({}),
+    firstBlock: z
+      .int()
+      .min(0)
+      .max(2 ** 40)
+      .default(0),
+    importHash: hex(/^0x(?!0{64})[\da-f]{64}$/i, "give the hash that quorate ledger prepare has written").optional(),
+    codeBytesMax: z.int().min(CODE_BYTES_DEFAULT).max(CODE_BYTES_MAX).default(CODE_BYTES_DEFAULT),
+    transactionGasMax: z.int().min(TRANSACTION_GAS_DEFAULT).max(TRANSACTION_GAS_MAX).default(TRANSACTION_GAS_DEFAULT),
+    requiresChainId: z.boolean().default(true),
     minGasPrice: word.default(0n),
     feeRecipient: address.default(`0x${"0".repeat(40)}`),
     senders: z.array(address).optional(),
@@ -165,5 +181,13 @@ export function readSettings(json: unknown): LedgerSettings {
   }
   if (Object.values(data.allocations).reduce((sum, { balance }) => sum + balance, 0n) > WORD_MAX)
     throw new ConfigurationError("the balances of the ledger exceed 256 bits together", ["allocate less"]);
+  if (Object.values(data.allocations).some(({ code = "0x" }) => code.length / 2 - 1 > data.codeBytesMax))
+    throw new ConfigurationError(`an allocation has more than ${data.codeBytesMax} bytes of code`, [
+      "raise codeBytesMax",
+    ]);
+  if (data.importHash !== undefined && (data.stake !== undefined || Object.keys(data.allocations).length > 0))
+    throw new ConfigurationError("a ledger with importHash begins with exactly the state of its dump", [
+      "omit allocations, stake and --standard-contracts",
+    ]);
   return data.stake === undefined ? data : withContract(data, data.stake);
 }

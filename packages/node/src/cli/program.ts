@@ -17,6 +17,7 @@ import { addImport } from "./import.ts";
 import { addInit, addRestore } from "./init.ts";
 import { addJoin } from "./join.ts";
 import { addKey } from "./key.ts";
+import { addLedger } from "./ledger.ts";
 import { addLevel } from "./level.ts";
 import { addLocal } from "./local.ts";
 import { addMember } from "./member.ts";
@@ -75,6 +76,7 @@ export function createProgram(context: Context): Command {
     addVote,
     addMember,
     addJoin,
+    addLedger,
     addStake,
     addBridge,
     addKey,

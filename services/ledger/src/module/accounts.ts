@@ -13,6 +13,7 @@ import {
   changedKeysKey,
   codeKey,
   type Ledger,
+  NEXT_LINK,
   oldValueKey,
   RECENT_HASHES,
   recentHashKey,
@@ -35,6 +36,7 @@ export class Accounts implements WorldState {
 
   /** The state before the transaction at a place. Its block and all later ones must be kept. Default: the present state. */
   constructor(ledger: Ledger, before?: ByteString) {
+    if (ledger.definition.settings.importHash !== undefined && ledger.get(NEXT_LINK) !== "") throw errors.importing();
     this.#ledger = ledger;
     this.#before = before;
   }
@@ -61,6 +63,7 @@ export class Accounts implements WorldState {
 
   blockHash(number: number): bigint {
     const ledger = this.#ledger;
+    if (number < ledger.definition.settings.firstBlock) return 0n;
     const head = this.#before === undefined ? undefined : readHead(ledger);
     if (head === undefined || number > head.number - RECENT_HASHES) return numberOf(ledger.get(recentHashKey(number)));
     // A later block has replaced this recent hash.

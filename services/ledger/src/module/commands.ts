@@ -13,6 +13,7 @@ export const MODULE: Pick<Module, "name"> = { name: "ledger" };
 
 /** A transaction that needs more steps fails as out of gas. */
 export const EXECUTION_STEPS_MAX = 1_500_000;
+/** A higher limit of code raises it by as much. */
 export const TRANSACTION_BYTES_MAX: number = 128 * 1024;
 
 export type Verb =
@@ -21,6 +22,7 @@ export type Verb =
   | "call"
   | "balance"
   | "query"
+  | "import"
   | "follow"
   | "unfollow"
   | "follows"
@@ -102,6 +104,18 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
       "Runs a reading method of JSON-RPC on the finished blocks. The parameters and the result are JSON. A long result about one block comes in parts: the reply is then a part of the text and a cursor. Repeat the command with that cursor until the reply is only text.",
     syntax: "ETH.QUERY method [parameters [cursor]]",
     examples: [{ run: "ETH.QUERY eth_chainId []", reply: '"\\"0x539\\""' }],
+  },
+  import: {
+    name: "ETH.IMPORT",
+    arity: 3,
+    flags: ["write", "grows", "changes-no-keys"],
+    ignoresMemoryLimit: () => true,
+    keys: NO_KEYS,
+    stepsMax: 1_000_000,
+    summary:
+      "Adds the next chunk of a dump to the first state of a ledger with `importHash`. `link` is the hash of the later chunks. `quorate ledger import` sends this command.",
+    syntax: "ETH.IMPORT chunk link",
+    examples: [{ run: `ETH.IMPORT {} 0x${"0".repeat(64)}`, reply: `(error) ${errors.noImport.reply().text}` }],
   },
   follow: {
     name: "ETH.FOLLOW",

@@ -29,7 +29,7 @@ export function configOf({ initial, settings }: Definition): object {
   const current = {
     activationTime: 0,
     chainId: quantity(settings.chainId),
-    forkId: crc32(initial.get(recentHashKey(0))!),
+    forkId: crc32(initial.get(recentHashKey(settings.firstBlock))!),
     blobSchedule: { baseFeeUpdateFraction: 0, max: 0, target: 0 },
     precompiles: PRECOMPILES,
     systemContracts: {},

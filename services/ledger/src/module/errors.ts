@@ -4,6 +4,9 @@ import { type DeclaredErrors, declareErrors } from "@quorate/machine";
 const WORDS = {
   noLedger: "ETH this cluster has no ledger; create a cluster with --ledger",
   noStake: "ETH this ledger has no stake; create a cluster whose ledger has the field stake",
+  importing: "ETH this ledger waits for its first state; run quorate ledger import",
+  noImport: "ETH this ledger waits for no import",
+  wrongChunk: "ETH this is not the next chunk of the import, which has the link {0}",
   notBegun: "NOQUORUM the cluster has not made its first commit yet; try again",
   notAsked: "ETH the selection does not wait for this answer",
   falseSignature: "NOPERM only the replica itself can give this answer, with a signature of its own",
@@ -34,6 +37,7 @@ const WORDS = {
   deployerNotAllowed: "ETH sender {0} is not authorized to deploy contracts",
   underpriced: "ETH transaction underpriced: gas tip cap {0}, minimum needed {1}",
   parkingFull: "ETH txpool is full; send the missing nonces, or use another replica",
+  noChainId: "ETH only replay-protected (EIP-155) transactions allowed; sign with the chain id, or see requiresChainId",
   wrongChain: "ETH invalid sender: invalid chain id for signer: have {0} want {1}",
   nonceTooLow: "ETH nonce too low: next nonce {1}, tx nonce {0}",
   nonceTooHigh: "ETH nonce too high: next nonce {1}, tx nonce {0}",

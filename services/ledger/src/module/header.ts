@@ -26,7 +26,8 @@ export const HEADER_FIELDS = [
 type Parent = Pick<Head, "number" | "timestamp" | "hash">;
 
 /** What contracts see of the block after `parent`. `time` is in milliseconds. */
-export function blockAfter(parent: Parent, time: number, { chainId, feeRecipient }: LedgerSettings): Block {
+export function blockAfter(parent: Parent, time: number, settings: LedgerSettings): Block {
+  const { chainId, codeBytesMax, feeRecipient, transactionGasMax } = settings;
   return {
     chainId: BigInt(chainId),
     number: parent.number + 1,
@@ -35,6 +36,8 @@ export function blockAfter(parent: Parent, time: number, { chainId, feeRecipient
     gasLimit: BLOCK_GAS_LIMIT,
     baseFee: 0n,
     prevRandao: numberOf(parent.hash),
+    codeBytesMax,
+    transactionGasMax,
   };
 }
 

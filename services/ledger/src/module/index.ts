@@ -17,6 +17,7 @@ import { MODULE, moduleWith, type Verb } from "./commands.ts";
 import { dropFollows, follow, hasFollows, listFollows, unfollow } from "./follows.ts";
 import { initialRecords } from "./genesis.ts";
 import { blockAfter } from "./header.ts";
+import { importChunk } from "./import.ts";
 import { type Definition, Ledger } from "./ledger.ts";
 import { addressParameter } from "./parameters.ts";
 import { PARKED, READY, runParked, unpark, withdraw } from "./parking.ts";
@@ -47,6 +48,7 @@ const COMMANDS: Readonly<Record<Verb, (ledger: Ledger, args: Arguments) => Reply
   balance: (ledger, [address]) =>
     bulk(String(new Accounts(ledger).account(addressParameter(address, "address"))?.balance ?? 0)),
   query,
+  import: importChunk,
   follow,
   unfollow,
   follows: listFollows,

@@ -55,6 +55,8 @@ const BYTES_PER_STEP = 16;
 export const HEAD = "H";
 /** The block of the current commit. */
 export const OPEN_BLOCK = "O";
+/** Exists until the import is complete. */
+export const NEXT_LINK = "I";
 export const FOLLOW_COUNT = "F";
 export const FOLLOWS = "f";
 /** Contracts can read so many hashes, also of blocks that are no longer kept. */

@@ -31,7 +31,7 @@ const UINT64_MAX = 2n ** 64n - 1n;
 /** Reads state overrides in the form of geth. `cleared` are the accounts whose other slots become 0. */
 export function readOverrides(
   ledger: Ledger,
-  state: WorldState,
+  state: Pick<WorldState, "account">,
   given: unknown,
 ): Changes & { readonly cleared: readonly Address[] } {
   const accounts: [Address, Account][] = [];

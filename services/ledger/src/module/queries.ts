@@ -6,6 +6,7 @@ import { configOf } from "./config.ts";
 import { hashOf, hexOf, packHex, packWord, quantity } from "./encoding.ts";
 import { errors } from "./errors.ts";
 import { feeHistory } from "./fee-history.ts";
+import { importReport } from "./import.ts";
 import { blockJson, headerJson, receiptJson, transactionJson } from "./json.ts";
 import { type Ledger, locationKey } from "./ledger.ts";
 import { findLogs } from "./logs.ts";
@@ -148,6 +149,7 @@ const METHODS: Methods = {
   quorate_getHistory: ({ head }): HistoryReport => {
     return { firstBlock: head.firstBlock, lastBlock: head.number, bytes: head.historyBytes };
   },
+  quorate_getImport: ({ ledger }) => importReport(ledger),
   quorate_getState: (reader, block, cursor) => statePage(reader.ledger, reader.accounts(block), cursor),
 };
 

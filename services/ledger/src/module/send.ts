@@ -35,6 +35,7 @@ import { blockAfter } from "./header.ts";
 import { type Ledger, locationKey, OPEN_BLOCK, parkedKey, placeOf, transactionKey } from "./ledger.ts";
 import { dataParameter } from "./parameters.ts";
 import { addRepeater, isNext, NONCES_AHEAD_MAX, park, unpark, wake } from "./parking.ts";
+import { CODE_BYTES_DEFAULT } from "./settings.ts";
 import { noteEvents } from "./stake/changes.ts";
 import { rulesOf } from "./stake/rules.ts";
 
@@ -88,7 +89,8 @@ interface Checked {
 function rawArgument(ledger: Ledger, given: ByteString): ByteString {
   const isHex = given.startsWith("0x");
   const size = isHex ? (given.length >> 1) - 1 : given.length;
-  if (size > TRANSACTION_BYTES_MAX) throw errors.oversized(size, TRANSACTION_BYTES_MAX);
+  const sizeMax = TRANSACTION_BYTES_MAX + ledger.definition.settings.codeBytesMax - CODE_BYTES_DEFAULT;
+  if (size > sizeMax) throw errors.oversized(size, sizeMax);
   ledger.charge(LOOK_UP_STEPS, PASSES * size);
   return isHex ? packHex(dataParameter(given, "transaction")) : given;
 }
@@ -134,6 +136,7 @@ function check(ledger: Ledger, raw: ByteString, hash: ByteString, block: Block):
   const transaction = decodeTransaction(bytesOf(raw));
   if (transaction === "malformed") throw errors.malformed();
   if (transaction === "unsupported-type") throw errors.unsupportedType();
+  if (transaction.chainId === undefined && ledger.definition.settings.requiresChainId) throw errors.noChainId();
   const invalid = validate(transaction, block);
   if (invalid !== undefined) throw errorOf(invalid);
   const from = senderOf(transaction, ledger.definition.recover);

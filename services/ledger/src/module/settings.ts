@@ -2,9 +2,14 @@
 import type { Address, Hex } from "@quorate/evm";
 import type { StakeSettings } from "./stake/settings.ts";
 
+/** The limit of Ethereum, and the highest that a genesis may set. */
+export const [CODE_BYTES_DEFAULT, CODE_BYTES_MAX]: readonly [number, number] = [24_576, 256 * 1024];
+
 /** The state of an account before the first block. */
 export interface Allocation {
   readonly balance: bigint;
+  /** Default: 1 with code, otherwise 0. */
+  readonly nonce?: bigint | undefined;
   readonly code?: Hex | undefined;
   readonly storage?: Readonly<Record<Hex, bigint>> | undefined;
 }
@@ -12,6 +17,14 @@ export interface Allocation {
 export interface LedgerSettings {
   readonly chainId: number;
   readonly allocations: Readonly<Record<Address, Allocation>>;
+  /** The number of the block that has the first state. */
+  readonly firstBlock: number;
+  /** The first link of the chunks that ETH.IMPORT adds to the first state. */
+  readonly importHash?: Hex | undefined;
+  readonly codeBytesMax: number;
+  readonly transactionGasMax: number;
+  /** A transaction without a chain id is valid on every chain. */
+  readonly requiresChainId: boolean;
   readonly minGasPrice: bigint;
   readonly feeRecipient: Address;
   /** Undefined: all accounts. */

@@ -8,7 +8,6 @@ import {
   type Hex,
   type Invalid,
   precompileAt,
-  TRANSACTION_GAS_MAX,
   type TracedCall,
   type Tracer,
   type Transaction,
@@ -89,7 +88,7 @@ export class Simulation {
     this.#scene = scene;
     this.from = addressParameter(fields.from ?? NO_SENDER, "from");
     const { nonce = 0n, balance = 0n } = scene.state.account(this.from) ?? {};
-    const given = transactionOf(fields, nonce, Math.min(TRANSACTION_GAS_MAX, Number(gasLeft)));
+    const given = transactionOf(fields, nonce, Math.min(ledger.definition.settings.transactionGasMax, Number(gasLeft)));
     // If the call has a price, the balance also limits its gas.
     const [price, left] = [given.maxFeePerGas, balance - given.value];
     const gas = price === 0n || left < 21_000n * price ? given.gas : Math.min(given.gas, Number(left / price));

@@ -38,7 +38,7 @@ export function ledgerOf(remote: Remote): Chain {
   const request = async <Result>(method: string, ...params: readonly unknown[]): Promise<Result> => {
     const response = await remote.post("/eth", { jsonrpc: "2.0", id: 1, method, params });
     if (response.status === 404)
-      throw new RemoteError("failed", `the cluster of ${response.url} has no ledger; see docs/stake.md`);
+      throw new RemoteError("failed", `the cluster of ${response.url} has no ledger; see docs/ledger.md`);
     if (response.status !== 200) throw problemError(response);
     const { error, result } = response.body as RpcAnswer;
     if (error === undefined) return result as Result;

@@ -1,0 +1,144 @@
+// A state in a file: Ethereum's root of it, and its chunks for ETH.IMPORT. Both depend only on the state, not on the form of the file.
+import { closeSync, fstatSync, openSync } from "node:fs";
+import { type Address, encodeRlp, fromBigInt, fromHex, type Hex, keccak, SortedTrie, toHex } from "@quorate/evm";
+import type { ByteString } from "@quorate/machine";
+import { hashOf, hexOf, quantity } from "../module/encoding.ts";
+import { LAST_LINK, linkOf } from "../module/import.ts";
+import { readState } from "./formats.ts";
+import { DumpError, JsonReader } from "./json-reader.ts";
+import { SortedLines } from "./sorted-lines.ts";
+
+/** A change of the chunks changes the `importHash` of each dump. */
+const CHUNK_BYTES = 128 * 1024;
+/** Sorts after the hash of each slot. */
+const ACCOUNT = "x";
+const NO_ROOT = "-";
+const PREIMAGES = "the file has changed, or the node lacks the preimages of some keys";
+
+export type Progress = (task: string, done: number, total: number) => void;
+
+/** The line of a slot is `owner slotHash address slot value`, and that of an account `owner x address nonce balance code root`. */
+type Fields = readonly [owner: string, key: string, address: Address, ...values: string[]];
+
+const digitsOfHash = (bytes: Uint8Array): string => toHex(keccak(bytes)).slice(2);
+const fieldsOf = (line: string): Fields => line.split(" ") as unknown as Fields;
+
+export class Dump {
+  readonly stateRoot: Hex;
+  /** Whether the file names its root. That is then `stateRoot`. */
+  readonly hasRoot: boolean;
+  /** Each one is the hash of a chunk and all later ones. The last one follows the last chunk. */
+  readonly links: readonly Hex[];
+  readonly counts: { accounts: number; slots: number; codeBytesMax: number } = {
+    accounts: 0,
+    slots: 0,
+    codeBytesMax: 0,
+  };
+  readonly #lines = new SortedLines();
+
+  /** Throws a `DumpError` if the file is invalid, or differs from a root in it. Call `close` afterwards. */
+  constructor(path: string, progress: Progress) {
+    try {
+      const named = this.#read(path, progress);
+      this.stateRoot = this.#root(progress);
+      this.hasRoot = named !== undefined;
+      this.checkRoot(named ?? this.stateRoot);
+      const hashes: ByteString[] = [];
+      for (const chunk of this.chunks((done) => progress("hashing chunks", done, this.#count)))
+        hashes.push(hashOf(chunk));
+      const links = [LAST_LINK];
+      for (const hash of hashes.reverse()) links.push(linkOf(hash, links.at(-1)!));
+      this.links = links.reverse().map(hexOf);
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  checkRoot(expected: Hex): void {
+    if (expected !== this.stateRoot)
+      throw new DumpError(`the dump has the state root ${this.stateRoot}, not ${expected}: ${PREIMAGES}`);
+  }
+
+  *chunks(report?: (lines: number) => void): Generator<string> {
+    let [chunk, bytes, done]: [Record<Address, { readonly stateDiff: Record<string, string> }>, number, number] = [
+      {},
+      0,
+      0,
+    ];
+    for (const line of this.#lines) {
+      const [, key, address, first = "", second = "", code = ""] = fieldsOf(line);
+      if (chunk[address] === undefined) bytes += 2 * address.length;
+      const account = (chunk[address] ??= { stateDiff: {} });
+      if (key === ACCOUNT) Object.assign(account, { nonce: first, balance: second, code });
+      else account.stateDiff[first] = second;
+      bytes += 32 + first.length + second.length + code.length;
+      if (++done < this.#count && bytes < CHUNK_BYTES) continue;
+      yield JSON.stringify(chunk);
+      report?.(done);
+      [chunk, bytes] = [{}, 0];
+    }
+  }
+
+  close(): void {
+    this.#lines.close();
+  }
+
+  get #count(): number {
+    return this.counts.accounts + this.counts.slots;
+  }
+
+  #read(path: string, progress: Progress): Hex | undefined {
+    const [file, { counts }] = [openSync(path, "r"), this];
+    const [json, { size }] = [new JsonReader(file), fstatSync(file)];
+    let [owner, supply, named]: [string, bigint, Hex | undefined] = ["", 0n, undefined];
+    const add = (fields: Fields): void => {
+      this.#lines.add(fields.join(" "));
+      progress("reading", json.position, size);
+    };
+    try {
+      readState(json, {
+        account({ address, nonce, balance, code, root = NO_ROOT }) {
+          owner = digitsOfHash(fromHex(address));
+          supply += balance;
+          counts.accounts++;
+          counts.codeBytesMax = Math.max(counts.codeBytesMax, code.length / 2 - 1);
+          add([owner, ACCOUNT, address, quantity(nonce), quantity(balance), code, root]);
+        },
+        slot(address, slot, value) {
+          if (value === 0n) return;
+          counts.slots++;
+          add([owner, digitsOfHash(fromBigInt(slot)), address, quantity(slot), quantity(value)]);
+        },
+        root: (root) => void (named = root),
+      });
+    } finally {
+      closeSync(file);
+    }
+    if (counts.accounts === 0) throw new DumpError(`${path} has no accounts; give a genesis or a dump of a state`);
+    if (supply >> 256n > 0n) throw new DumpError("the balances of the dump exceed 256 bits together");
+    return named;
+  }
+
+  #root(progress: Progress): Hex {
+    const accounts = new SortedTrie();
+    let [storage, previous, done] = [new SortedTrie(), "", 0];
+    for (const line of this.#lines) {
+      const [owner, key, address, first = "", second = "", code = "", root] = fieldsOf(line);
+      if (owner + key === previous)
+        throw new DumpError(`the dump has the account ${address} or one of its slots twice`);
+      previous = owner + key;
+      progress("checking", ++done, this.#count);
+      if (key !== ACCOUNT) {
+        storage.add(key, encodeRlp(BigInt(second)));
+        continue;
+      }
+      const storageRoot = storage.root();
+      if (root !== NO_ROOT && root !== toHex(storageRoot))
+        throw new DumpError(`the storage of ${address} does not have the root ${root}: ${PREIMAGES}`);
+      accounts.add(owner, encodeRlp([BigInt(first), BigInt(second), storageRoot, keccak(fromHex(code))]));
+      storage = new SortedTrie();
+    }
+    return toHex(accounts.root());
+  }
+}

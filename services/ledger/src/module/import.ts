@@ -1,0 +1,44 @@
+// ETH.IMPORT: adds a chunk of a dump to the first state. The genesis has the first link of a chain of hashes, so any client may
+// send the chunks, and none can change them. No account can be read or changed before the last chunk.
+import type { Hex } from "@quorate/evm";
+import { type Arguments, type ByteString, byteString, OK, type Reply } from "@quorate/machine";
+import { packAccount } from "./accounts.ts";
+import { hashOf, hexOf, packNumber } from "./encoding.ts";
+import { errors } from "./errors.ts";
+import { accountKey, codeKey, type Ledger, NEXT_LINK, slotKey } from "./ledger.ts";
+import { readOverrides } from "./overlay.ts";
+import { hashParameter, jsonParameter } from "./parameters.ts";
+
+/** It follows the last chunk. */
+export const LAST_LINK: ByteString = "\0".repeat(32);
+/** A chunk is hashed and parsed, and its code is hashed again. */
+const PASSES = 4;
+
+export const linkOf = (chunkHash: ByteString, next: ByteString): ByteString => hashOf(chunkHash + next);
+
+/** The result of `quorate_getImport`. */
+export interface ImportReport {
+  readonly hash: Hex;
+  /** The link of the chunk that the ledger waits for; null if it has all. */
+  readonly next: Hex | null;
+}
+
+export function importReport(ledger: Ledger): ImportReport | undefined {
+  const [hash, next] = [ledger.definition.settings.importHash, ledger.get(NEXT_LINK)];
+  return hash && { hash, next: next === "" ? null : hexOf(next) };
+}
+
+/** A chunk has the form of state overrides, with `nonce`, `balance` and `code` in the last chunk that names an account. */
+export function importChunk(ledger: Ledger, [chunk = "", link]: Arguments): Reply {
+  const awaited = ledger.get(NEXT_LINK);
+  if (awaited === "") throw errors.noImport();
+  const next = hashParameter(link, "the link");
+  ledger.charge(0, PASSES * chunk.length);
+  if (linkOf(hashOf(chunk), next) !== awaited) throw errors.wrongChunk(hexOf(awaited));
+  const { accounts, slots, codes } = readOverrides(ledger, { account: () => undefined }, jsonParameter(chunk));
+  for (const [address, account] of accounts) ledger.set(accountKey(address), packAccount(account));
+  for (const [address, slot, value] of slots) ledger.set(slotKey(address, slot), packNumber(value));
+  for (const [hash, code] of codes) ledger.set(codeKey(hash), byteString(code.bytes));
+  ledger.set(NEXT_LINK, next === LAST_LINK ? "" : next);
+  return OK;
+}
