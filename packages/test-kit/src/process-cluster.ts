@@ -39,6 +39,8 @@ export interface ProcessClusterOptions {
   readonly backup?: string;
   /** The settings of a ledger, as for `quorate init --ledger`. */
   readonly ledger?: object;
+  /** Their public keys. */
+  readonly operators?: readonly string[];
   /** The Redis port of the first replica. Default: a free one. */
   readonly firstRedisPort?: number;
   /** Flags of `quorate start`, for every replica. */
@@ -69,6 +71,7 @@ export async function startProcessCluster({
   flags = [],
   ledger,
   nodeFlags = [],
+  operators,
   readyMs = 60_000,
 }: ProcessClusterOptions = {}): Promise<ProcessCluster> {
   const [node = "", entry = ""] = await quorateCommand();
@@ -91,6 +94,7 @@ export async function startProcessCluster({
       ],
       ...["--byzantine", String(byzantine), "--durability", durability],
       ...(ledger === undefined ? [] : ["--ledger", ledgerFile]),
+      ...(operators === undefined ? [] : ["--operators", operators.join()]),
     ],
     { stdio: ["ignore", "ignore", "inherit"] },
   );

@@ -79,3 +79,18 @@ it("a restored cluster and its new member continue the chain of the backup, and 
   expect(BigInt(await rpc(url, "eth_getBalance", alice.address))).toBe(FUNDS - 5n);
   expect(await rpc(url, "eth_getBalance", ACCOUNTS[0])).toBe("0x0");
 });
+
+it("the command of docs/ledger.md blocks a sender when the operator approves", async () => {
+  const [alice, key] = [new Wallet(1), join(temporaryDirectory("operator"), "operator.pem")];
+  const operators = [(await quorate("key", "make", key)).stdout.trim()];
+  const url = (await startProcessCluster({ replicas: 1, ledger: ledgerOf([alice]), operators })).httpUrl(0);
+  const page = readFileSync(new URL("../../../docs/ledger.md", import.meta.url), "utf8");
+  const line = /^quorate (ledger block .*)/m
+    .exec(page)![1]!
+    .replace(/0x\w+/, alice.address)
+    .replace(/http\S+/, url);
+  expect((await quorate(...line.split(" "))).stdout).toContain("vote cast 1 yes");
+  await rpc(url, "eth_sendRawTransaction", alice.sign({ to: COUNTER }).raw);
+  await quorate("vote", "cast", "1", "yes", "--key", key, "--url", url);
+  await expect(rpc(url, "eth_sendRawTransaction", alice.sign({ to: COUNTER }).raw)).rejects.toThrow("not authorized");
+});

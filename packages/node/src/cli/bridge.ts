@@ -2,18 +2,13 @@
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import type { Address } from "@quorate/evm";
 import type { Context } from "./base/io.ts";
-import { hostAndPort, JSON_HELP, list, METRICS_HELP, text, wholeNumber } from "./base/options.ts";
+import { address, hostAndPort, JSON_HELP, list, METRICS_HELP, text, wholeNumber } from "./base/options.ts";
 
 const CLUSTERS_HELP = `
 A and B are URLs of replicas, with commas: http://10.0.0.1:8001,http://10.0.0.2:8001. See docs/bridge.md.
 The file of --account has the private key of an account that pays on both ledgers, in hexadecimal.
 For a cluster with users or TLS, set QUORATE_A_TOKEN, QUORATE_A_USER, QUORATE_A_USER_KEY, QUORATE_A_CACERT,
 QUORATE_A_CERT or QUORATE_A_CERT_KEY, and the same with B.`;
-
-function address(value: string): Address {
-  if (/^0x[\da-f]{40}$/i.test(value)) return value.toLowerCase() as Address;
-  throw new InvalidArgumentError("Give an address: 0x and 40 digits.");
-}
 
 function twoAddresses(value: string): readonly [Address, Address] {
   const [first, second, ...more] = list(address)(value);

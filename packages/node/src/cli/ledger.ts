@@ -1,9 +1,9 @@
-// `quorate ledger`: exports a ledger, and moves another chain into one. The actions load the EVM only when they run.
+// `quorate ledger`: exports a ledger, moves another chain into one, and admits or blocks accounts. The actions load the EVM only when they run.
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import type { Hex } from "@quorate/evm";
 import { EXIT } from "./base/exit-code.ts";
 import type { Context } from "./base/io.ts";
-import { JSON_HELP, text, wholeNumber } from "./base/options.ts";
+import { address, JSON_HELP, text, wholeNumber } from "./base/options.ts";
 import type { LedgerActions, Result } from "./ledger/actions.ts";
 import { ProgressBar } from "./ledger/progress-bar.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
@@ -19,11 +19,12 @@ function hash(value: string): Hex {
 export function addLedger(program: Command, context: Context): void {
   const ledger = program
     .command("ledger")
-    .description("export a ledger, or move another chain into one")
+    .description("export a ledger, move another chain into one, or admit and block accounts")
     .addHelpText(
       "after",
       `
-See docs/moving-in.md. prepare, import and export sort the state in the temporary folder, which needs 300 bytes for each slot.
+See docs/moving-in.md and docs/ledger.md.
+prepare, import and export sort the state in the temporary folder, which needs 300 bytes for each slot.
 
 Exit codes:
   ${EXIT.ok} done; ${EXIT.failed} refused; ${EXIT.unavailable} no quorum; ${EXIT.indeterminate} the outcome is not known; ${EXIT.notAllowed} not allowed
@@ -32,11 +33,13 @@ Exit codes:
   export:  { from, block, accounts, slots, stateRoot }
   prepare: { accounts, slots, stateRoot, importHash }
   import:  { accounts, slots, stateRoot, chunks, sent }
+  admit, block: { vote }
 
 Examples:
   quorate ledger export quarter-1 --block 81000
   quorate ledger prepare dump.jsonl --chain-id 4711 --block 81000 --state-root 0x5c1e…
-  quorate ledger import dump.jsonl`,
+  quorate ledger import dump.jsonl
+  quorate ledger block 0x70997970C51812dc3A010C7d01b50e0d17dc79C8`,
     );
   const verb = (name: string, description: string) => ledger.command(name).description(description);
   const run = async (options: { readonly json?: true }, act: (actions: LedgerActions) => Promise<Result> | Result) => {
@@ -68,4 +71,10 @@ Examples:
     .argument("<dump>", DUMP_HELP, text)
     .option("--json", JSON_HELP)
     .action((dump, options) => run(options, (actions) => actions.import(dump, options)));
+  for (const name of ["admit", "block"] as const)
+    withRemoteOptions(verb(name, `open a vote of the operators to ${name} a sender`))
+      .argument("<address>", "the account", address)
+      .option("--deployer", `${name} it as a deployer instead`)
+      .option("--json", JSON_HELP)
+      .action((account, options) => run(options, (actions) => actions.propose(name, account, options)));
 }

@@ -1,4 +1,5 @@
 // The definitions of the commands. This file loads no code of the EVM, because every replica imports it.
+import { OPERATORS_PANEL } from "@quorate/core";
 import {
   type Arguments,
   type CommandContext,
@@ -23,6 +24,7 @@ export type Verb =
   | "balance"
   | "query"
   | "import"
+  | "permit"
   | "follow"
   | "unfollow"
   | "follows"
@@ -116,6 +118,18 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
       "Adds the next chunk of a dump to the first state of a ledger with `importHash`. `link` is the hash of the later chunks. `quorate ledger import` sends this command.",
     syntax: "ETH.IMPORT chunk link",
     examples: [{ run: `ETH.IMPORT {} 0x${"0".repeat(64)}`, reply: `(error) ${errors.noImport.reply().text}` }],
+  },
+  permit: {
+    name: "ETH.PERMIT",
+    arity: 4,
+    flags: ["write", "admin", "changes-no-keys"],
+    keys: NO_KEYS,
+    summary:
+      "Admits or blocks an account as a sender or a deployer, whatever the lists of the genesis say. It runs only in an approved vote of the operators, and only in a ledger without stake.",
+    syntax: "ETH.PERMIT address SEND | DEPLOY YES | NO",
+    examples: [
+      { run: `ETH.PERMIT ${SECOND} SEND NO`, reply: `(error) ${errors.permitNeedsVote.reply(OPERATORS_PANEL).text}` },
+    ],
   },
   follow: {
     name: "ETH.FOLLOW",

@@ -7,6 +7,9 @@ const WORDS = {
   importing: "ETH this ledger waits for its first state; run quorate ledger import",
   noImport: "ETH this ledger waits for no import",
   wrongChunk: "ETH this is not the next chunk of the import, which has the link {0}",
+  permitNeedsVote:
+    "NOPERM only a vote of the operators admits or blocks an account; attach the command to a vote of the panel '{0}'",
+  listsOfStake: "ETH this ledger has stake, so the owner of the contract Validators admits and blocks accounts",
   notBegun: "NOQUORUM the cluster has not made its first commit yet; try again",
   notAsked: "ETH the selection does not wait for this answer",
   falseSignature: "NOPERM only the replica itself can give this answer, with a signature of its own",

@@ -21,6 +21,7 @@ import { importChunk } from "./import.ts";
 import { type Definition, Ledger } from "./ledger.ts";
 import { addressParameter } from "./parameters.ts";
 import { PARKED, READY, runParked, unpark, withdraw } from "./parking.ts";
+import { permit } from "./permit.ts";
 import { query } from "./queries.ts";
 import { EMPTY_BLOCK, openEmptyBlock, seal } from "./seal.ts";
 import { decode, send } from "./send.ts";
@@ -49,6 +50,7 @@ const COMMANDS: Readonly<Record<Verb, (ledger: Ledger, args: Arguments) => Reply
     bulk(String(new Accounts(ledger).account(addressParameter(address, "address"))?.balance ?? 0)),
   query,
   import: importChunk,
+  permit,
   follow,
   unfollow,
   follows: listFollows,

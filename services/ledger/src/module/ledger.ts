@@ -87,6 +87,8 @@ export const transactionKey = (block: number, index: number): ByteString => `t${
 export const locationKey = (hash: ByteString): ByteString => `h${hash}`;
 /** Exists if the block has a log of this address. */
 export const logIndexKey = (address: ByteString, block: number): ByteString => `l${address}${u48(block)}`;
+/** `yes` or `no`: what the operators have decided about a sender or a deployer. */
+export const permitKey = (list: number, account: Address): ByteString => `w${list}${packHex(account)}`;
 export const parkedKey = (sender: Address, nonce: bigint): ByteString => `p${packHex(sender)}${packNumber(nonce)}`;
 /** The members and users that have sent a parked transaction again. */
 export const repeatersKey = (parked: ByteString): ByteString => `q${parked}`;

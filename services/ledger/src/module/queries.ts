@@ -150,6 +150,10 @@ const METHODS: Methods = {
     return { firstBlock: head.firstBlock, lastBlock: head.number, bytes: head.historyBytes };
   },
   quorate_getImport: ({ ledger }) => importReport(ledger),
+  quorate_getPermissions({ ledger }, address) {
+    const [account, { maySend, mayDeploy }] = [addressParameter(address, "the address"), rulesOf(ledger)];
+    return { maySend: maySend(account), mayDeploy: maySend(account) && mayDeploy(account) };
+  },
   quorate_getState: (reader, block, cursor) => statePage(reader.ledger, reader.accounts(block), cursor),
 };
 

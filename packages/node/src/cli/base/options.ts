@@ -50,3 +50,9 @@ export function operatorsOf({
 }): Operators | undefined {
   return keys && { keys, threshold: operatorThreshold ?? Math.floor(keys.length / 2) + 1 };
 }
+
+/** Of an account of the ledger. */
+export function address(value: string): `0x${string}` {
+  if (/^0x[\da-f]{40}$/i.test(value)) return value.toLowerCase() as `0x${string}`;
+  throw new InvalidArgumentError("Give an address: 0x and 40 digits.");
+}

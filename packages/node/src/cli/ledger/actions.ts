@@ -1,6 +1,7 @@
 // The actions of `quorate ledger`.
 import { existsSync, writeFileSync } from "node:fs";
-import type { Hex } from "@quorate/evm";
+import { operatorsVote } from "@quorate/core";
+import type { Address, Hex } from "@quorate/evm";
 import {
   CODE_BYTES_DEFAULT,
   Dump,
@@ -14,6 +15,7 @@ import { type Context, commandName } from "../base/io.ts";
 import { ledgerOf } from "../base/ledger-remote.ts";
 import { bodyOf, Remote, RemoteError, type RemoteOptions } from "../base/remote.ts";
 import { counted } from "../base/text.ts";
+import { printVote } from "../member/print.ts";
 
 export interface Result {
   readonly json: object;
@@ -75,6 +77,23 @@ export class LedgerActions {
       `Next: ${commandName(this.#context.env)} init --ledger ${out} …`,
     ];
     return { json: { ...counts, stateRoot: dump.stateRoot, importHash }, text: lines.join("\n") };
+  }
+
+  async propose(
+    verb: "admit" | "block",
+    account: Address,
+    options: RemoteOptions & { readonly deployer?: true },
+  ): Promise<Result> {
+    const [role, right] = options.deployer ? ["deployer", "DEPLOY"] : ["sender", "SEND"];
+    const words = operatorsVote(`${verb} the ${role} ${account}`, [
+      "ETH.PERMIT",
+      account,
+      right,
+      verb === "admit" ? "YES" : "NO",
+    ]);
+    const remote = new Remote(options, this.#context.env);
+    const { reply: vote } = bodyOf<{ readonly reply: number }>(await remote.post("/v1/commands", { words }));
+    return { json: { vote }, text: printVote(vote, commandName(this.#context.env)) };
   }
 
   async import(path: string, options: RemoteOptions): Promise<Result> {

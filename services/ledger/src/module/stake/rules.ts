@@ -1,6 +1,7 @@
-// The price and the allow-lists. With stake, the owner of the contract sets them. Otherwise the genesis does.
+// The price and the allow-lists. With stake, the owner of the contract sets them. Otherwise the genesis does, and
+// votes of the operators change the lists.
 import type { Address } from "@quorate/evm";
-import type { Ledger } from "../ledger.ts";
+import { type Ledger, permitKey } from "../ledger.ts";
 import { allowed, PARAMETERS } from "./records.ts";
 
 export const [SENDERS, DEPLOYERS]: readonly [number, number] = [0, 1];
@@ -11,14 +12,20 @@ export interface Rules {
   mayDeploy(account: Address): boolean;
 }
 
+/** Undefined if the operators have not decided about the account. */
+function votedFor(ledger: Ledger, list: number, account: Address): boolean | undefined {
+  const record = ledger.get(permitKey(list, account));
+  return record === "" ? undefined : record === "yes";
+}
+
 export function rulesOf(ledger: Ledger): Rules {
   const { deployers, senders, settings } = ledger.definition;
   const parameters = settings.stake && PARAMETERS.find(ledger);
   if (parameters === undefined)
     return {
       minGasPrice: settings.minGasPrice,
-      maySend: (account) => senders?.has(account) !== false,
-      mayDeploy: (account) => deployers?.has(account) !== false,
+      maySend: (account) => votedFor(ledger, SENDERS, account) ?? senders?.has(account) !== false,
+      mayDeploy: (account) => votedFor(ledger, DEPLOYERS, account) ?? deployers?.has(account) !== false,
     };
   return {
     minGasPrice: BigInt(parameters.minGasPrice),
