@@ -67,7 +67,7 @@ export class RandomWorld {
   }
 
   /** `from` is undefined if the signature is real. */
-  transaction(): { readonly raw: Uint8Array; readonly from: Address | undefined } {
+  transaction(isAlwaysSigned = false): { readonly raw: Uint8Array; readonly from: Address | undefined } {
     const chance = this.#chance;
     const { address, key } = chance.pick(USERS);
     const { to, value, data } = this.#call();
@@ -79,7 +79,7 @@ export class RandomWorld {
     if (type > 0)
       fields.push(chance.some(2, () => [chance.pick(ADDRESSES), chance.some(2, () => fromBigInt(this.#operand("k")))]));
     if (type === 4) fields.push([this.#authorization(), ...chance.some(1, () => this.#authorization())]);
-    const isSigned = chance.once(50);
+    const isSigned = isAlwaysSigned || chance.once(50);
     const message = typed(type, RLP.encode(type === 0 ? [...fields, 1, 0, 0] : fields));
     const [parity, r, s] = isSigned ? sign(message, key) : [0, 1n, 1n];
     const raw = typed(type, RLP.encode([...fields, type === 0 ? 37 + parity : parity, r, s]));
