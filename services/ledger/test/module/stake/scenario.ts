@@ -158,7 +158,7 @@ class StakeScript {
         sign,
       });
       if (duty.kind === "attest") {
-        const { committee } = this.#query<TermReport>("quorate_getTerm", 0, speaker)!;
+        const { committee } = this.#query<TermReport>("quorate_getTerm", undefined, speaker)!;
         this.#evidence.push({ ...duty.attestation, committee, signer: replica.self, signature: words[2] as Hex });
       }
       this.#dueAt.set(replica.self, run.now + 150);
@@ -245,7 +245,7 @@ class StakeScript {
   }
 
   #attest(replica: Replica): void {
-    const report = isReady(replica) ? this.#query<TermReport>("quorate_getTerm", 0, replica) : undefined;
+    const report = isReady(replica) ? this.#query<TermReport>("quorate_getTerm", undefined, replica) : undefined;
     if (report === undefined) return;
     const header = this.#query<{ hash: Hex; number: Hex }>("eth_getHeaderByNumber", "latest", replica)!;
     const number = Number(header.number) + (this.#canary === "attests-early" ? 1 : 0);
