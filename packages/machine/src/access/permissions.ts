@@ -71,6 +71,13 @@ export class Permissions {
     return this.#selectors.some((selector) => selector.permitsKey(key, access, steps));
   }
 
+  /** Whether one selector permits the command, and has this permission for the key. */
+  permitsKey(command: KnownCommand, key: ByteString, access: KeyAccess, steps?: Steps): boolean {
+    return this.#selectors.some(
+      (each) => each.permitsCommand(command, NO_WORDS) && each.permitsKey(key, access, steps),
+    );
+  }
+
   get readsAllKeys(): boolean {
     return this.#selectors.some((selector) => selector.permitsAllKeys("read"));
   }

@@ -2,11 +2,13 @@
 // several if it changed many keys; the record key is its first revision.
 //
 // Old records are removed by count and by age in log time. A reader that asks for a removed revision gets `compacted`.
+
 import { type CommitIndex, invariant, type Millis } from "@quorate/core";
 import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { MachineConfig } from "../base/config.ts";
+import { databasePrefix } from "../base/database-names.ts";
 import { logKey, tombstoneKey } from "../base/layout.ts";
 import { readU48, sized, Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
@@ -46,6 +48,11 @@ export class ChangeLog {
     this.#batch = batch;
     this.#meta = meta;
     this.#config = config;
+  }
+
+  /** For a key that a module keeps in its records: tells the observer of a change in the current database, and adds no entry. */
+  report(event: string, key: ByteString): void {
+    this.observer?.(event, databasePrefix(this.#meta.database) + key);
   }
 
   /** Adds a change and returns its revision. */

@@ -5,7 +5,7 @@ import { OPERATORS_PANEL } from "@quorate/core";
 import { type Denial, denialReply, type Permissions, rulesPermit } from "../access/permissions.ts";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
-import type { Authority } from "../base/command.ts";
+import type { Authority, KeyAccess } from "../base/command.ts";
 import { DeclaredError } from "../base/command-error.ts";
 import { errors } from "../base/errors.ts";
 import { guardErrors } from "../base/guard-errors.ts";
@@ -42,6 +42,10 @@ export function denialOf(
     : permissionsOf(subject)?.denialOf(command, words, subject.budget);
   return denial === undefined || isGranted(authority, command, words) ? undefined : denial;
 }
+
+export const permitsKey = (subject: Subject, command: TableEntry, key: ByteString, access: KeyAccess): boolean =>
+  permissionsOf(subject)?.permitsKey(command, key, access, subject.budget) !== false ||
+  isGranted(subject.authority, command, undefined);
 
 /** A script is none, because another user may have replaced the function that an administrator calls. */
 export function isAdministrator(subject: Subject, isInScript: boolean): boolean {

@@ -25,7 +25,15 @@ import type { Deadline } from "../accounts/deadlines.ts";
 import type { Projection } from "../accounts/meta.ts";
 import type { Records, RecordsName } from "../accounts/records.ts";
 import type { ByteString } from "../base/byte-string.ts";
-import type { Arguments, Authority, CommandFacts, KnownCommand, KnownCommands, Message } from "../base/command.ts";
+import type {
+  Arguments,
+  Authority,
+  CommandFacts,
+  KeyAccess,
+  KnownCommand,
+  KnownCommands,
+  Message,
+} from "../base/command.ts";
 import type { KeyType } from "../base/key-types.ts";
 import type { LoggedCommand } from "../base/logged-command.ts";
 import type { Random } from "../base/random.ts";
@@ -241,6 +249,8 @@ export interface CommandContext extends KernelParts {
   find(name: ByteString): TableEntry | undefined;
   /** Whether the user may run a command; with `words`, on their keys and channels. `call` and `check` enforce it. */
   permits(command: TableEntry, words?: Arguments): boolean;
+  /** For a command whose keys are records, or ranges of them: whether the patterns of the user's rules give it this access. */
+  permitsKey(command: TableEntry, key: ByteString, access: KeyAccess): boolean;
   /** The records of a kind. A module is also the kind of its own records without owners. */
   records(kind: RecordKind): Records;
   /** The watcher of a built-in module; undefined in a query. */

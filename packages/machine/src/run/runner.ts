@@ -25,6 +25,7 @@ import type { ByteString } from "../base/byte-string.ts";
 import {
   type Authority,
   arityFits,
+  type KeyAccess,
   type Message,
   NESTING_MAX,
   type ScriptObserver,
@@ -50,7 +51,7 @@ import type { Keyspace } from "../keys/keyspace.ts";
 import type { Projections } from "../keys/projections.ts";
 import type { Savepoints } from "../keys/savepoints.ts";
 import type { Digests } from "../store/digests.ts";
-import { authorize, denialOf, isAdministrator, isVotedUserChange, keyFilterOf } from "./authorize.ts";
+import { authorize, denialOf, isAdministrator, isVotedUserChange, keyFilterOf, permitsKey } from "./authorize.ts";
 import { commandWork, loggedWork } from "./command-work.ts";
 import type { BuiltInModule, CommandDefinition, CommandTable, RecordKind, TableEntry, Watcher } from "./module.ts";
 import type { KernelParts, OpenParts } from "./parts.ts";
@@ -463,6 +464,10 @@ export class Runner implements Executor {
 
   permits(command: TableEntry, words?: readonly ByteString[]): boolean {
     return denialOf(this, command, words, this.authority) === undefined;
+  }
+
+  permitsKey(command: TableEntry, key: ByteString, access: KeyAccess): boolean {
+    return permitsKey(this, command, key, access);
   }
 
   get isAdministrator(): boolean {

@@ -38,5 +38,5 @@ export function isRecorded(command: TableEntry, context: CommandContext): boolea
 }
 
 /** The arguments of a service can be values. */
-export const shownArguments = ({ isBuiltIn, name }: TableEntry, words: Arguments): Arguments =>
-  isBuiltIn ? withoutSecrets(name, words.slice(1)) : [];
+export const shownArguments = ({ hasPublicArguments, isBuiltIn, name }: TableEntry, words: Arguments): Arguments =>
+  isBuiltIn || hasPublicArguments === true ? withoutSecrets(name, words.slice(1)) : [];
