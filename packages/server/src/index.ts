@@ -15,6 +15,7 @@ export {
   validUntil,
 } from "./certificates.ts";
 export { clientCertificate, readClientCertificates } from "./client-certificates.ts";
+export { ClientMemory, type MemoryUser } from "./client-memory.ts";
 export {
   Connection,
   type ConnectionLimits,
@@ -48,6 +49,7 @@ export {
   tokenKeyOf,
 } from "./join-token.ts";
 export { type Log, SILENT } from "./log.ts";
+export { MemberUrls } from "./member-urls.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";
 export type { Route, RouteSession, RouteSocket } from "./route.ts";
 export {
@@ -78,4 +80,5 @@ export {
 } from "./server.ts";
 export type { Founder, GenesisSection, RouteHost, ServerDefinition, ServerHost, Service } from "./service.ts";
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
+export { SiteGuard } from "./site-guard.ts";
 export { onInput } from "./socket-input.ts";

@@ -1,17 +1,19 @@
-// The URLs of the HTTP servers of all members. A replica asks each other member once for each link.
+// The URLs of one server on all members. A replica asks each other member once for each link.
 //
 // If members may be Byzantine, a member may name only its own host: clients send their credentials to these URLs.
 import type { EpochMember, MemberNumber } from "@quorate/core";
-import { type Address, isLoopback, parseAddress, printAddress, type RunningReplica } from "@quorate/server";
 import { z } from "zod";
+import { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";
+import type { RunningReplica } from "./running-replica.ts";
 
-const SERVICE = "http";
 const urlSchema = z.string().regex(/^https?:\/\/[\w.:[\]-]{1,300}$/);
 
 export interface MemberUrlsOptions {
   readonly replica: RunningReplica;
+  /** The name of the service. */
+  readonly service: string;
   readonly scheme: "http" | "https";
-  /** The first of `http.hosts`. */
+  /** The first of the setting `hosts`. */
   readonly hostName: string | undefined;
   readonly others: ReadonlyMap<string, Address>;
 }
@@ -29,8 +31,8 @@ export class MemberUrls {
 
   open(listen: Address): void {
     this.#listen = listen;
-    const { replica } = this.#options;
-    this.#close = replica.peers.serve(SERVICE, {
+    const { replica, service } = this.#options;
+    this.#close = replica.peers.serve(service, {
       up: () => undefined,
       down: (member) => {
         const answer = this.#answers.get(member);
@@ -45,7 +47,7 @@ export class MemberUrls {
     this.#close?.();
   }
 
-  /** Undefined if the member has no HTTP server that is reachable from here, or has not told it. */
+  /** Undefined if the member has no such server that is reachable from here, or has not told it. */
   async of(member: EpochMember): Promise<string | undefined> {
     const { others, replica, scheme } = this.#options;
     const configured = others.get(member.name);
@@ -73,7 +75,7 @@ export class MemberUrls {
     const { peers } = this.#options.replica;
     const known = this.#answers.get(member);
     if (known?.isCurrent === true || !peers.linked.includes(member)) return known?.url;
-    const url = peers.request(SERVICE, member, null).then((body) => {
+    const url = peers.request(this.#options.service, member, null).then((body) => {
       const { data } = urlSchema.safeParse(body);
       if (data === undefined) answer.isCurrent = false;
       return data;

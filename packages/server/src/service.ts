@@ -55,6 +55,8 @@ export interface ServerDefinition<Settings extends object = object> {
   readonly clients: string;
   /** Replica i of `quorate local` listens at this port plus i. */
   readonly localPort: number;
+  /** `quorate local` and `quorate init` turn the server on only with the flag `--NAME`. */
+  readonly isOptional?: boolean;
   /** Set if people use the address as a URL: `http`. */
   readonly scheme?: string;
   /** Besides `listen` and `tls`. Keys have no dot: `hosts` is `NAME.hosts` in the configuration, and `settings.hosts` of the host. */

@@ -4,11 +4,19 @@
 import { isUtf8 } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Fault, MemberCondition } from "@quorate/client/api";
-import type { Access, ClientServer, Instruments, Log, RunningReplica } from "@quorate/server";
+import type {
+  Access,
+  ClientMemory,
+  ClientServer,
+  Instruments,
+  Log,
+  MemberUrls,
+  MemoryUser,
+  RunningReplica,
+} from "@quorate/server";
 import type { z } from "zod";
 import { percentDecoded } from "./json-reply.ts";
-import type { ClientMemory, HttpLimits, MemoryUser } from "./limits.ts";
-import type { MemberUrls } from "./member-urls.ts";
+import type { HttpLimits } from "./limits.ts";
 import { badRequest, type HttpProblem, problem, type RefusalLog } from "./problem.ts";
 import type { Watches } from "./watches.ts";
 

@@ -1,89 +1,10 @@
-// Decides whether a request may use this replica: by its Host and Origin, and by its credentials.
-//
-// A browser runs pages of any site, and can reach a replica at 127.0.0.1. So the server checks, before it reads a request:
-// - Host must be a name of this replica. Otherwise a site could let its own name resolve to 127.0.0.1.
-// - Origin must be the replica's own or a configured one.
+// Decides by its credentials whether a request may use this replica.
 import type { IncomingMessage } from "node:http";
-import { isIPv4 } from "node:net";
 import { CommandError } from "@quorate/machine";
 import { clientCertificate, isGuarded, splitError, userOfSignIn } from "@quorate/server";
 import type { WebSocket } from "ws";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { type HttpProblem, problem, WRONG_SECRET } from "./problem.ts";
-
-export interface GuardOptions {
-  /** The address on which the server listens. */
-  readonly host: string;
-  /** Further names of this replica: `db.example.com`. */
-  readonly hosts: readonly string[];
-  /** Allowed origins of web pages: `https://app.example.com`. */
-  readonly origins: readonly string[];
-}
-
-export class Guard {
-  readonly #hosts: ReadonlySet<string>;
-  readonly #origins: ReadonlySet<string>;
-
-  constructor({ host, hosts, origins }: GuardOptions) {
-    this.#hosts = new Set([host, ...hosts].map((name) => nameOf(name) ?? name.toLowerCase()));
-    this.#origins = new Set(origins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
-  }
-
-  refusal(request: IncomingMessage): HttpProblem | undefined {
-    const host = request.headers.host;
-    // Browsers always send Host. Load balancers may check the health with HTTP/1.0 and without it.
-    if (host === undefined) return undefined;
-    if (!this.#isOwnHost(host, request.socket.localAddress))
-      return problem(
-        "MISDIRECTED",
-        `Host ${quoted(host)} is not a name of this replica; use 127.0.0.1 or localhost, or add the name to http.hosts`,
-      );
-    const origin = request.headers.origin;
-    if (origin !== undefined)
-      return this.allows(origin) || isSame(origin, host)
-        ? undefined
-        : problem(
-            "CROSSORIGIN",
-            `pages of ${quoted(origin)} may not use this replica; to allow them, add the origin to http.origins`,
-          );
-    // Pages can fetch without an Origin header if they do not read the answer. Links from other sites are harmless.
-    const site = request.headers["sec-fetch-site"];
-    if ((site === "cross-site" || site === "same-site") && request.headers["sec-fetch-mode"] !== "navigate")
-      return problem("CROSSORIGIN", "pages of other sites may not use this replica; open this address directly");
-    return undefined;
-  }
-
-  /** Whether the origin is one of `http.origins`. */
-  allows(origin: string): boolean {
-    return this.#origins.has(origin.toLowerCase());
-  }
-
-  #isOwnHost(host: string, localAddress: string | undefined): boolean {
-    const name = nameOf(host);
-    if (name === undefined) return false;
-    if (name === "localhost" || name.endsWith(".localhost") || name === "::1") return true;
-    if (isIPv4(name) && name.startsWith("127.")) return true;
-    return this.#hosts.has(name) || name === localAddress?.replace(/^::ffff:(?=\d+\.)/i, "").toLowerCase();
-  }
-}
-
-/** The name or address in a Host header. The port is ignored, because ports may be forwarded. */
-function nameOf(host: string): string | undefined {
-  const [, address, name] = /^(?:\[([0-9a-f:.]+)\]|([^:[\]/\s]+))(?::\d{1,5})?$/i.exec(host) ?? [];
-  return (address ?? name)?.toLowerCase().replace(/\.$/, "");
-}
-
-/** Whether the page was loaded from this Host. Behind a proxy, the replica does not know the scheme. */
-function isSame(origin: string, host: string): boolean {
-  if (!/^https?:\/\/[^/]+$/i.test(origin)) return false;
-  const port = /^https:/i.test(origin) ? ":443" : ":80";
-  const authority = origin.replace(/^https?:\/\//i, "").toLowerCase();
-  return withPort(authority, port) === withPort(host.toLowerCase(), port);
-}
-
-function withPort(authority: string, port: string): string {
-  return /:\d+$/.test(authority) ? authority : authority + port;
-}
 
 const quoted = (text: string): string => JSON.stringify(text.slice(0, 100));
 

@@ -8,6 +8,7 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import {
+  ClientMemory,
   type ClientServer,
   type Counter,
   fetchWith,
@@ -15,18 +16,19 @@ import {
   type Listen,
   type Log,
   listenAt,
+  MemberUrls,
   type Route,
   readClientCertificates,
   type ServerHost,
   type ServerTls,
+  SiteGuard,
   showCertificate,
   tlsOptions,
 } from "@quorate/server";
 import { type WebSocket, WebSocketServer } from "ws";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
-import { authenticate, certifiedUser, Guard, keepSignedIn } from "./guard.ts";
-import { Admission, ClientMemory, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
-import { MemberUrls } from "./member-urls.ts";
+import { authenticate, certifiedUser, keepSignedIn } from "./guard.ts";
+import { Admission, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
 import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./problem.ts";
 import { matchRoute, openApiDocument, type RouteMatch } from "./routes.ts";
 import { postToRoute, RouteClient } from "./service-routes.ts";
@@ -68,7 +70,7 @@ class HttpServer implements ClientServer {
   address = "";
   readonly #context: ServerContext;
   readonly #limits: HttpLimits;
-  readonly #guard: Guard;
+  readonly #guard: SiteGuard;
   readonly #admission: Admission;
   readonly #refusals: RefusalLog;
   readonly #requests: Counter;
@@ -103,7 +105,7 @@ class HttpServer implements ClientServer {
   ) {
     this.#routes = new Map(routes.map((route) => [route.path, route]));
     this.#limits = { ...DEFAULT_HTTP_LIMITS, ...limits };
-    this.#guard = new Guard({ host: listen.host, hosts, origins });
+    this.#guard = new SiteGuard({ service: this.name, host: listen.host, hosts, origins });
     this.#connections = new Connections(this.#limits.connectionsMax);
     const memory = new ClientMemory(this.#limits.heldBytesMax);
     this.#admission = new Admission(this.#limits, memory);
@@ -126,7 +128,13 @@ class HttpServer implements ClientServer {
       limits: this.#limits,
       log,
       instruments,
-      urls: new MemberUrls({ replica, others, scheme: tls === undefined ? "http" : "https", hostName: hosts[0] }),
+      urls: new MemberUrls({
+        replica,
+        service: this.name,
+        others,
+        scheme: tls === undefined ? "http" : "https",
+        hostName: hosts[0],
+      }),
       fetchOther: (url, init) => this.#fetchOther(url, init),
       servers,
       consoleDirectory,
@@ -261,7 +269,7 @@ class HttpServer implements ClientServer {
     const match = this.#match(request.method ?? "", exchange.path);
     // Load balancers check the health under their own names, and the answer contains no data.
     const isHealthCheck = match?.route?.isProbe === true && match.route.isPublic === true;
-    const refused = this.#guard.refusal(request);
+    const refused = this.#siteRefusal(request);
     if (refused !== undefined && !(isHealthCheck && refused.problem.code === "MISDIRECTED"))
       throw this.#logRefusal(refused, request);
     this.#allowOrigin(exchange);
@@ -288,6 +296,11 @@ class HttpServer implements ClientServer {
     const isLoading = route.isPublicWhileLoading === true && exchange.server.replica.usersRevision === undefined;
     if (route.isPublic !== true && !isLoading) exchange.user = await this.#authenticate(exchange);
     await route.handle(exchange);
+  }
+
+  #siteRefusal({ headers, socket }: IncomingMessage): HttpProblem | undefined {
+    const refusal = this.#guard.refusal(headers, socket.localAddress);
+    return refusal && problem(refusal.code, refusal.message);
   }
 
   #match(method: string, path: string): RouteMatch | undefined {
@@ -338,7 +351,7 @@ class HttpServer implements ClientServer {
       return;
     }
     try {
-      const refused = this.#guard.refusal(request);
+      const refused = this.#siteRefusal(request);
       if (refused !== undefined) throw this.#logRefusal(refused, request);
       if (this.#closing !== undefined || this.#sockets.size >= this.#limits.socketsMax)
         throw this.#logRefusal(

@@ -65,7 +65,8 @@ export function getClients(exchange: Exchange): void {
   checkAdministrator(exchange);
   const reports = exchange.server.servers.flatMap(({ clients }) => clients?.report() ?? []);
   const slow = reports.flatMap((report) => report.slow).sort((a, b) => b.at - a.at);
-  exchange.sendJson(200, { clients: reports.flatMap(({ clients }) => clients), slow });
+  const watches = reports.find((report) => report.watches !== undefined)?.watches;
+  exchange.sendJson(200, { clients: reports.flatMap(({ clients }) => clients), slow, ...(watches && { watches }) });
 }
 
 export function deleteClient(exchange: Exchange): void {

@@ -1,8 +1,7 @@
 // Serves the routes of other services, within the limits of this server.
-import type { Route, RouteSession } from "@quorate/server";
+import type { MemoryUser, Route, RouteSession } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
 import type { Exchange, ServerContext } from "./exchange.ts";
-import type { MemoryUser } from "./limits.ts";
 import { problem } from "./problem.ts";
 
 /** Unanswered messages of one WebSocket, and their bytes. Beyond it, the server stops reading. */

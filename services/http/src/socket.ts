@@ -5,12 +5,12 @@
 // it has already read may still grow, up to a limit at which the client is disconnected.
 import type { ChangeStreamEnd, ChangeStreamEvent, SocketRequest, SocketResponse } from "@quorate/client/api";
 import { CommandError, type Reply, utf8 } from "@quorate/machine";
+import type { MemoryUser } from "@quorate/server";
 import { auditTo, Connection, type LocalOptions } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
 import { parseJson, type ServerContext } from "./exchange.ts";
 import { keepSignedIn } from "./guard.ts";
 import { replyBytes } from "./json-reply.ts";
-import type { MemoryUser } from "./limits.ts";
 import { badRequest, HttpProblem, WRONG_SECRET } from "./problem.ts";
 import { type FinishedCommand, prepareCommand, toAnswer } from "./run-commands.ts";
 import { socketRequest } from "./schemas.ts";

@@ -462,6 +462,14 @@ export interface ClientsReport {
     readonly idleMs: number;
     readonly lastCommand: string;
   }[];
+  /** The watches of etcd clients, at most 1,000. Keys are in base64; `end` is null for a range without an end. */
+  readonly watches?: readonly {
+    readonly client: number;
+    readonly user: string | null;
+    readonly key: string;
+    readonly end: string | null;
+    readonly lagRevisions: number;
+  }[];
   /** Newest first. */
   readonly slow: readonly {
     /** Unix time in milliseconds. */

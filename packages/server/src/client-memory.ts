@@ -1,0 +1,39 @@
+// Bounds the memory that all clients of a server hold together.
+
+/** A client or request with buffers in memory. */
+export interface MemoryUser {
+  /** Called at the memory limit, for the user with the largest buffers. */
+  disconnect(): void;
+}
+
+/** Counts the buffers of all clients, and disconnects the largest ones when they exceed the limit together. */
+export class ClientMemory {
+  bytes = 0;
+  readonly #bytesMax: number;
+  readonly #users = new Map<MemoryUser, number>();
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Sets how many bytes `user` holds now. */
+  reserve(user: MemoryUser, bytes: number): void {
+    this.#remove(user);
+    if (bytes === 0) return;
+    this.#users.set(user, bytes);
+    this.bytes += bytes;
+    while (this.bytes > this.#bytesMax) this.#disconnectLargest();
+  }
+
+  #disconnectLargest(): void {
+    let [largest, most] = [undefined as MemoryUser | undefined, 0];
+    for (const [user, bytes] of this.#users) if (bytes > most) [largest, most] = [user, bytes];
+    this.#remove(largest!);
+    largest!.disconnect();
+  }
+
+  #remove(user: MemoryUser): void {
+    this.bytes -= this.#users.get(user) ?? 0;
+    this.#users.delete(user);
+  }
+}
