@@ -18,7 +18,10 @@ export async function freePorts(count: number): Promise<readonly number[]> {
 export async function freeOffset(replicas: number): Promise<number> {
   // Loaded here, because most tests need no replica.
   const { SERVICES } = await import("quorate");
-  const bases = [...SERVICES.flatMap(({ server }) => server?.localPort ?? []), PEER_PORT];
+  const bases = [
+    ...SERVICES.flatMap(({ server }) => (server === undefined || server.isOptional ? [] : server.localPort)),
+    PEER_PORT,
+  ];
   const lowest = Math.min(...bases) + 1;
   const steps = bases.flatMap((base) => Array.from({ length: replicas }, (_, index) => base + 1 + index - lowest));
   const [first = 0] = await findFree(Math.max(...steps) + 1, (from) => steps.map((step) => from + step));

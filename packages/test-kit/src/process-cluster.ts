@@ -41,6 +41,8 @@ export interface ProcessClusterOptions {
   readonly ledger?: object;
   /** Their public keys. */
   readonly operators?: readonly string[];
+  /** The replicas also run the etcd server. */
+  readonly etcd?: boolean;
   /** The Redis port of the first replica. Default: a free one. */
   readonly firstRedisPort?: number;
   /** Flags of `quorate start`, for every replica. */
@@ -67,6 +69,7 @@ export async function startProcessCluster({
   backup,
   byzantine = 0,
   durability = "fsync",
+  etcd = false,
   firstRedisPort,
   flags = [],
   ledger,
@@ -100,7 +103,7 @@ export async function startProcessCluster({
   );
   const [code] = await once(init, "exit");
   if (code !== 0) throw new Error(`quorate init exited with code ${code}`);
-  const cluster = new ProcessCluster({ command, directory, durability, flags, ports: [...ports], readyMs });
+  const cluster = new ProcessCluster({ command, directory, durability, etcd, flags, ports: [...ports], readyMs });
   await Promise.all(members.map((_, index) => cluster.start(index)));
   return cluster;
 }
@@ -110,6 +113,7 @@ interface Parts {
   readonly directory: string;
   readonly flags: readonly string[];
   readonly durability: string;
+  readonly etcd: boolean;
   readonly ports: number[];
   readonly readyMs: number;
 }
@@ -152,6 +156,10 @@ export class ProcessCluster {
     return `http://127.0.0.1:${this.httpPort(index)}`;
   }
 
+  etcdUrl(index: number): string {
+    return `http://127.0.0.1:${this.port(index, "etcd")}`;
+  }
+
   /** The folder with the replica's configuration, key, data and log. */
   directoryOf(index: number): string {
     return join(this.#parts.directory, `r${index + 1}`);
@@ -165,14 +173,15 @@ export class ProcessCluster {
 
   /** Starts a replica that is not running, with more flags or the bundle of another build if given; resolves when it serves. */
   async start(index: number, more: readonly string[] = [], entry?: string): Promise<void> {
-    const { flags, readyMs } = this.#parts;
+    const { etcd, flags, readyMs } = this.#parts;
+    const servers = SERVERS.filter((name) => etcd || name !== "etcd");
     const command = entry === undefined ? this.#parts.command : this.#parts.command.with(-1, entry);
     const path = join(this.directoryOf(index), "log.jsonl");
     const log = openSync(path, "a");
     const child = spawnGuarded(
       [
         ...[...command, "start", "--config", join(this.directoryOf(index), "quorate.yaml")],
-        ...SERVERS.flatMap((name) => [`--${name}-listen`, `127.0.0.1:${this.port(index, name)}`]),
+        ...servers.flatMap((name) => [`--${name}-listen`, `127.0.0.1:${this.port(index, name)}`]),
         ...flags,
         ...more,
       ],

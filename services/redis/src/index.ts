@@ -7,7 +7,7 @@ import type { RedisSettings } from "./server/redis-server.ts";
 export { type ForwardCounts, forward } from "./forward/forward.ts";
 export { type Endpoint, ForwardError } from "./forward/sides.ts";
 export { type ImportCounts, importRedis } from "./import/import-redis.ts";
-export { ConnectionLost, type RespAddress, RespError } from "./import/resp-client.ts";
+export { ConnectionLost, type RespAddress, RespClient, RespError } from "./import/resp-client.ts";
 export { type RedisSettings, redisExtension };
 
 export const redisService: Service<"redis", RedisSettings> = {

@@ -1,9 +1,10 @@
-// `quorate import`: copies a running Redis server into a running cluster.
+// `quorate import`: copies a running Redis server or etcd into a running cluster.
 import type { Command } from "@commander-js/extra-typings";
 import { ConnectionLost, type ImportCounts, importRedis, type RespAddress, RespError } from "@quorate/redis";
 import { EXIT, UsageError } from "./base/exit-code.ts";
 import type { Context } from "./base/io.ts";
 import { text } from "./base/options.ts";
+import { importFromEtcd } from "./import/from-etcd.ts";
 
 const PROGRESS_MS = 1000;
 const DEFAULT_TARGET = "redis://127.0.0.1:7001";
@@ -11,15 +12,21 @@ const DEFAULT_TARGET = "redis://127.0.0.1:7001";
 export function addImport(program: Command, context: Context): void {
   program
     .command("import")
-    .description("copy the data of a running Redis server into a running cluster")
-    .argument("<redis>", "the Redis server: redis://[user:password@]host[:port][/database]; rediss:// for TLS", text)
+    .description("copy the data of a running Redis server or etcd into a running cluster")
+    .argument(
+      "<source>",
+      "redis://[user:password@]host[:port][/database], or etcd://host[:port]; rediss:// and etcds:// for TLS",
+      text,
+    )
     .option("--to <url>", "Redis port of a replica, as a URL of the same form", text, DEFAULT_TARGET)
-    .option("--replace", "replace keys that the cluster already has; by default they stay as they are")
+    .option("--replace", "for Redis: replace keys that the cluster already has; by default they stay as they are")
+    .option("--follow", "for etcd: also copy later changes, until Ctrl-C")
     .addHelpText(
       "after",
       `
-Copies keys of all types with their expiry times, from databases 0 to 15 or from the one in the URL. The Redis server is only
-read. Each key that cannot be copied is printed with the reason. Users, scripts, functions, indexes and settings are not copied.
+From Redis, it copies keys of all types with their expiry times, from databases 0 to 15 or from the one in the URL.
+The Redis server is only read. Each key that cannot be copied is printed with the reason. Users, scripts, functions, indexes and
+settings are not copied.
 
 If the import is interrupted, run it again: it continues with the keys that are missing. Keys that change meanwhile are copied
 in their old or new state. For an exact copy, stop all writers first.
@@ -29,19 +36,29 @@ QUORATE_TOKEN for the cluster.
 
 If a certificate is signed by your own authority, set NODE_EXTRA_CA_CERTS to its file.
 
+From etcd, it copies keys with their revisions, and leases with their remaining times, into a cluster without etcd keys. It then
+compares both stores. Until that end, the cluster refuses the writes of etcd clients. If the import is interrupted, run it again:
+it begins anew. Users, roles and earlier revisions are not copied. As for etcdctl, ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT,
+ETCDCTL_CERT and ETCDCTL_KEY give the credentials. See docs/etcd-migration.md.
+
 Exit codes:
-  ${EXIT.ok} everything was copied; ${EXIT.failed} some keys were not; ${EXIT.unavailable} a connection failed
+  ${EXIT.ok} everything was copied; ${EXIT.failed} some keys or changes were not; ${EXIT.unavailable} a connection failed
 
 Examples:
   quorate import redis://127.0.0.1:6379
-  quorate import rediss://default:secret@cache.example:6380/2 --to redis://10.0.0.1:7001 --replace`,
+  quorate import rediss://default:secret@cache.example:6380/2 --to redis://10.0.0.1:7001 --replace
+  quorate import etcd://127.0.0.1:2379 --follow`,
     )
-    .action(async (from, { to, replace = false }) => {
+    .action(async (from, { to, follow = false, replace = false }) => {
       const { REDISCLI_AUTH, QUORATE_USER, QUORATE_TOKEN } = context.env;
-      const source = readAddress(from, { password: REDISCLI_AUTH });
       const target = readAddress(to, { user: QUORATE_USER, password: QUORATE_TOKEN });
       if (target.database !== undefined)
         throw new UsageError("--to takes no database: each one is copied to its own number");
+      const isEtcd = /^etcds?:/.test(from);
+      if (isEtcd ? replace : follow)
+        throw new UsageError(`${isEtcd ? "--replace is for Redis" : "--follow is for etcd"}; omit it`);
+      if (isEtcd) return await importFromEtcd(from, target, follow, context);
+      const source = readAddress(from, { password: REDISCLI_AUTH });
       const counts: ImportCounts = { total: 0, copied: 0, bytes: 0, kept: 0, failed: 0 };
       let problems = 0;
       const report = (problem: string): void => {

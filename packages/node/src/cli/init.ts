@@ -17,7 +17,7 @@ import {
   printServers,
 } from "../config/new-cluster.ts";
 import { isMemberName } from "../config/settings.ts";
-import { SERVERS } from "../services/services.ts";
+import { SERVERS, type ServerFlags, serversWith } from "../services/services.ts";
 import { UsageError } from "./base/exit-code.ts";
 import type { Context } from "./base/io.ts";
 import { servicesWithLedger } from "./base/ledger-option.ts";
@@ -35,7 +35,7 @@ import { memberColumns } from "./base/text.ts";
 import { hostName, userName } from "./certificate.ts";
 import { keySourceOf, withKeyOptions } from "./encryption.ts";
 
-const SERVER_NAMES = SERVERS.map(({ name }) => name);
+const namesOf = (flags: ServerFlags): readonly string[] => serversWith(flags).map(({ name }) => name);
 
 export function addInit(program: Command, context: Context): void {
   const command = program
@@ -62,11 +62,13 @@ Files:
   DIR/ca.key            its key, mode 600: it issues certificates for any replica and user
   DIR/NAME/tls.crt      the certificate of the member's servers, with tls.key and ca.crt
 
-  Nothing is overwritten. Servers listen on 127.0.0.1, or with --secure on all addresses: ${SERVERS.map(({ localPort, title }) => `${title} at ${localPort + 1}`).join(", ")}.
+  Nothing is overwritten. Servers listen on 127.0.0.1, or with --secure on all addresses:
+  ${SERVERS.map(({ isOptional, localPort, name, title }) => `${title} at ${localPort + 1}${isOptional ? ` with --${name}` : ""}`).join(", ")}.
   Further members on the same host get the following ports, in order.
 
 --json prints one object:
-  { clusterId, directory, members: [{ name, stake, config, peer, ${SERVER_NAMES.join(", ")} }] }
+  { clusterId, directory, members: [{ name, stake, config, peer, ${namesOf({}).join(", ")} }] }
+  With --etcd, each member also has etcd.
   With --secure, it also has { admin, tokenFile, caFile }, with --byzantine keyFile instead of tokenFile.
 
 Examples:
@@ -122,6 +124,7 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
     .requiredOption("--members <a=HOST:PORT,...>", "name and peer address of each member", list(text))
     .requiredOption("--dir <dir>", "where to write; must be new or empty", text)
     .option("--secure", "create an administrator and certificates, and let the servers listen on all addresses")
+    .option("--etcd", "also serve the etcd API")
     .option("--admin <name>", "with --secure: the name of the administrator (default: admin)", userName)
     .option("--hosts <name,...>", "with --secure: further names of all members, as of a load balancer", list(hostName))
     .option("--crash <stake>", "stake that may crash (default: the most that --byzantine allows)", wholeStake)
@@ -151,7 +154,7 @@ async function createCluster(
 ): Promise<void> {
   const directory = resolve(dir);
   const secure = secureOptions(options);
-  const members = readMembers(words, secure !== undefined, stakes);
+  const members = readMembers(words, secure !== undefined, options, stakes);
   const crash = options.crash ?? defaultCrash(totalStake(members.map(({ stake }) => stake)), byzantine);
   const fault = { crash, byzantine };
   const { clusterId } = await makeCluster({
@@ -185,7 +188,7 @@ async function createCluster(
     "",
     ...memberColumns(
       [
-        ["member", "stake", "peers", ...SERVER_NAMES],
+        ["member", "stake", "peers", ...namesOf(options)],
         ...members.map(({ name, stake, peer, servers }) => [
           name,
           String(stake),
@@ -248,6 +251,7 @@ const wholeStake = wholeNumber(0, STAKE_TOTAL_MAX);
 function readMembers(
   words: readonly string[],
   isSecure: boolean,
+  flags: ServerFlags,
   stakes: readonly number[] = words.map(() => 1),
 ): readonly NewMember[] {
   if (stakes.length !== words.length) {
@@ -270,7 +274,7 @@ function readMembers(
       name,
       stake: stakes[index]!,
       peer,
-      servers: localServers(number, isSecure ? listenHost(peer.host) : undefined),
+      servers: localServers(number, flags, isSecure ? listenHost(peer.host) : undefined),
     };
   });
 }

@@ -11,7 +11,7 @@ import { ADMIN_KEY_FILE } from "../config/credentials.ts";
 import { loadConfig } from "../config/load-config.ts";
 import { printServers } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
-import { SERVERS } from "../services/services.ts";
+import { SERVERS, serversWith } from "../services/services.ts";
 import { type Context, commandName, type Io } from "./base/io.ts";
 import {
   describeLedger,
@@ -26,6 +26,7 @@ import {
   checkPorts,
   flagsOf,
   type LocalClusterFiles,
+  type LocalMember,
   markRemoved,
   openLocalCluster,
   PEER_PORT,
@@ -64,6 +65,7 @@ export function addLocal(program: Command, context: Context): void {
       "add a ledger for Ethereum's tools; the defaults become 4 replicas, 1 Byzantine (default file: ten funded test accounts)",
       text,
     )
+    .option("--etcd", "also serve the etcd API, for etcdctl, Kubernetes and Patroni")
     .option("--admin", "close the cluster: create the user admin, with the key DIR/admin.key")
     .option(
       "--candidates <n>",
@@ -85,7 +87,7 @@ export function addLocal(program: Command, context: Context): void {
       "after",
       `
 Ports of replica i, all on 127.0.0.1:
-${SERVERS.map(({ clients, localPort }) => `  ${localPort} + i  ${clients}`).join("\n")}
+${SERVERS.map(({ clients, isOptional, localPort, name }) => `  ${localPort} + i  ${clients}${isOptional ? `, with --${name}` : ""}`).join("\n")}
   ${PEER_PORT} + i  other replicas
 
 Processes:
@@ -96,7 +98,10 @@ Processes:
   Ctrl-C stops all replicas in order; a second Ctrl-C kills them. No replica outlives this process.
 
 --json prints one object when the cluster is ready:
-  { directory, clusterId, members: [{ name, pid, ${SERVERS.map(({ name }) => name).join(", ")}, peers }] }
+  { directory, clusterId, members: [{ name, pid, ${serversWith({})
+    .map(({ name }) => name)
+    .join(", ")}, peers }] }
+  With --etcd, each member also has etcd.
 
 Examples:
   quorate local
@@ -133,7 +138,8 @@ interface ClusterText extends RunningCluster {
   readonly command: string;
 }
 
-function printCluster({ directory, genesis, isExisting }: LocalClusterFiles, text: ClusterText): string {
+function printCluster(files: LocalClusterFiles, text: ClusterText): string {
+  const { directory, genesis, isExisting } = files;
   const { command, fault, isTemporary, members, pids } = text;
   const { crash, byzantine } = fault;
   const first = members[0]!;
@@ -141,6 +147,7 @@ function printCluster({ directory, genesis, isExisting }: LocalClusterFiles, tex
   const [http, redis, lastRedis] = [first.servers["http"]!, first.servers["redis"]!, last.servers["redis"]!];
   const url = `http://${printAddress(http)}`;
   const target = http.port === 8_001 ? "" : ` --url ${url}`;
+  const etcdctl = ({ servers }: LocalMember): string => `etcdctl --endpoints ${printAddress(servers["etcd"]!)}`;
   const tolerated = hasStake(genesis)
     ? "stake selects the members"
     : byzantine === 0
@@ -151,10 +158,10 @@ function printCluster({ directory, genesis, isExisting }: LocalClusterFiles, tex
     `  ${isExisting ? "Existing" : "New"} cluster of ${members.length} replicas; ${tolerated}. Every replica accepts every command.`,
     "",
     ...columns([
-      ["", ...SERVERS.map(({ name }) => name), "process"],
+      ["", ...serversWith(files).map(({ name }) => name), "process"],
       ...members.map((member) => [
         member.name,
-        ...SERVERS.map(
+        ...serversWith(files).map(
           ({ name, scheme }) => `${scheme === undefined ? "" : `${scheme}://`}${printAddress(member.servers[name]!)}`,
         ),
         String(pids.get(member.name) ?? process.pid),
@@ -176,6 +183,7 @@ function printCluster({ directory, genesis, isExisting }: LocalClusterFiles, tex
     "  Try:",
     ...columns([
       [`  redis-cli -p ${redis.port} SET a 1`, `then: redis-cli -p ${lastRedis.port} GET a`],
+      ...(files.etcd === true ? [[`  ${etcdctl(first)} put a 1`, `then: ${etcdctl(last)} get a`]] : []),
       [`  ${command} call${target} INCR counter`, "the same over HTTP"],
       [`  ${command} status${target}`, "members and quorum; explain gives reasons and remedies"],
       ...(hasStake(genesis)

@@ -16,7 +16,7 @@ import {
   writePrivateKey,
 } from "@quorate/replica";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
-import { completeServices, SERVERS } from "../services/services.ts";
+import { completeServices, SERVERS, type ServerFlags, serversWith } from "../services/services.ts";
 import { AUTHORITY_FILES, makeCredentials, SERVER_FILES, type SecureOptions } from "./credentials.ts";
 import type { KeySource } from "./encryption-keys.ts";
 import { newGenesis, printGenesis } from "./genesis-file.ts";
@@ -32,8 +32,10 @@ export interface NewMember {
 }
 
 /** The address of each server: its local port plus `offset`. */
-export function localServers(offset: number, host = "127.0.0.1"): NewMember["servers"] {
-  return Object.fromEntries(SERVERS.map(({ localPort, name }) => [name, { host, port: localPort + offset }]));
+export function localServers(offset: number, flags: ServerFlags = {}, host = "127.0.0.1"): NewMember["servers"] {
+  return Object.fromEntries(
+    serversWith(flags).map(({ localPort, name }) => [name, { host, port: localPort + offset }]),
+  );
 }
 
 /** Where a member with this address listens. Its own host name may not resolve on its machine. */
@@ -154,7 +156,10 @@ function printConfigFile(member: NewMember, { members, durability, genesis, secu
   const more = (server: string): string => {
     if (secure === undefined) return "";
     const tls = `  tls:\n    certificate: ${SERVER_FILES}.crt\n    key: ${SERVER_FILES}.key\n    ca: ${AUTHORITY_FILES}.crt\n`;
-    return server === "http" ? `${tls}  hosts: [${[peer.host, ...secure.hosts].map(quote).join(", ")}]\n` : tls;
+    const hasHosts = SERVERS.some(
+      ({ name, settings }) => name === server && settings?.some(({ key }) => key === "hosts"),
+    );
+    return hasHosts ? `${tls}  hosts: [${[peer.host, ...secure.hosts].map(quote).join(", ")}]\n` : tls;
   };
   const servers = Object.entries(printServers(member)).map(
     ([name, address]) => `\n${name}:\n  listen: ${quote(address)}\n${more(name)}`,

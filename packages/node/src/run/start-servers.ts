@@ -1,5 +1,6 @@
 // Starts the servers of a replica.
 import { ConfigurationError } from "@quorate/core";
+import type { EtcdSettings } from "@quorate/etcd";
 import type { HttpSettings } from "@quorate/http";
 import type { RedisSettings } from "@quorate/redis";
 import {
@@ -23,6 +24,7 @@ export interface ServerOptions {
 export interface ServersOptions {
   readonly redis?: (ServerOptions & RedisSettings) | undefined;
   readonly http?: (ServerOptions & HttpSettings) | undefined;
+  readonly etcd?: (ServerOptions & EtcdSettings) | undefined;
   readonly [service: string]: unknown;
   /** Services besides the built-in ones. Their modules must be among the `modules` of every replica. */
   readonly services?: readonly Service[];

@@ -1,5 +1,6 @@
 // The services of a replica. Every replica loads all their modules; the configuration only turns servers on or off.
 import { ConfigurationError, type Genesis, SERVICES_BYTES_MAX } from "@quorate/core";
+import { etcdService } from "@quorate/etcd";
 import { httpService } from "@quorate/http";
 import { ledgerService } from "@quorate/ledger";
 import { guardModules, type Module } from "@quorate/machine";
@@ -14,6 +15,7 @@ export const SERVICES: readonly Service[] = [
   httpService(CONSOLE_DIRECTORY),
   ledgerService,
   searchService,
+  etcdService,
 ];
 
 export const EXTENSIONS: readonly ConnectionExtension[] = SERVICES.flatMap(({ extension }) => extension ?? []);
@@ -27,6 +29,14 @@ export function serversOf(services: readonly Service[]): readonly NamedServer[] 
 }
 
 export const SERVERS: readonly NamedServer[] = serversOf(SERVICES);
+
+/** The flags of `quorate local` and `quorate init` that turn optional servers on, by the name of the service. */
+export interface ServerFlags {
+  readonly etcd?: boolean | undefined;
+}
+
+export const serversWith = (flags: ServerFlags): readonly NamedServer[] =>
+  SERVERS.filter(({ isOptional, name }) => isOptional !== true || flags[name as keyof ServerFlags] === true);
 
 export interface AdditionalModules {
   /** Additional modules. All replicas of a cluster need the same ones, in the same order. */

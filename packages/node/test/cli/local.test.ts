@@ -14,7 +14,7 @@ import {
 } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import { describe, expect, it } from "vitest";
-import { SERVERS } from "../../src/services/services.ts";
+import { serversWith } from "../../src/services/services.ts";
 import { run, start } from "./run.ts";
 
 interface Shown {
@@ -129,7 +129,7 @@ describe("quorate local", () => {
       () => local.output.stderr,
     );
     const row = /^ +r1 +(.*)$/m.exec(local.output.stdout)![1]!.split(/ +/);
-    expect(row).toHaveLength(SERVERS.length + 1);
+    expect(row).toHaveLength(serversWith({}).length + 1);
     expect(row.slice(0, 2)).toEqual([`127.0.0.1:${7_001 + offset}`, `http://127.0.0.1:${8_001 + offset}`]);
     expect(row.at(-1)).toBe(String(process.pid));
     expect(local.output.stdout).toContain("npx quorate status");

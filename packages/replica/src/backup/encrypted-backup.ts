@@ -10,7 +10,16 @@ import { StorageError } from "../base/storage-error.ts";
 import { type EncryptionKey, type EncryptionKeys, findKey } from "../crypto/encryption-key.ts";
 import { sodium } from "../crypto/sodium.ts";
 import { ByteReader, fileChunks } from "./byte-reader.ts";
-import { changed, checkHash, corrupt, frameOf, HASH_BYTES, parseHead, takeFrame } from "./framing.ts";
+import {
+  changed,
+  checkHash,
+  corrupt,
+  frameOf,
+  HASH_BYTES,
+  PADDING_BYTES_MAX,
+  parseHead,
+  takeFrame,
+} from "./framing.ts";
 
 const FORMAT = "quorate-encrypted-backup-1";
 const HEAD_BYTES_MAX = 256;
@@ -152,7 +161,10 @@ function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
       authentic(() => library.crypto_secretstream_xchacha20poly1305_pull(state, plain, tag, message, null));
       yield plain;
     }
-    if (reader.take(HASH_BYTES + 1).length !== HASH_BYTES) throw changed(path);
+    const end = reader.take(PADDING_BYTES_MAX + HASH_BYTES + 1);
+    const padding = end.subarray(0, -HASH_BYTES);
+    if (end.length < HASH_BYTES || padding.length > PADDING_BYTES_MAX || padding.some((byte) => byte !== 0))
+      throw changed(path);
   } finally {
     reader.close();
   }

@@ -7,6 +7,8 @@ import type { ByteReader } from "./byte-reader.ts";
 
 export const LENGTH_BYTES = 4;
 export const HASH_BYTES = 32;
+/** Zeros may stand before the hash, for programs that expect whole sectors. */
+export const PADDING_BYTES_MAX = 511;
 export const HEAD_BYTES_MAX: number = 4096 + SERVICES_BYTES_MAX;
 
 export const frameOf = (bytes: Uint8Array): Buffer => {

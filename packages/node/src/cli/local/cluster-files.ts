@@ -12,7 +12,7 @@ import { readGenesis } from "../../config/genesis-file.ts";
 import { readProgress, writeProgress } from "../../config/join-progress.ts";
 import { CONFIG_FILE, GENESIS_FILE, localServers, makeCluster, type NewMember } from "../../config/new-cluster.ts";
 import { type ConfigProblem, ConfigProblems } from "../../config/problem.ts";
-import { SERVERS } from "../../services/services.ts";
+import { SERVERS, type ServerFlags } from "../../services/services.ts";
 
 export const PEER_PORT = 9_000;
 
@@ -34,7 +34,7 @@ export interface LocalClusterFiles extends LocalClusterRequest {
   readonly isExisting: boolean;
 }
 
-export interface LocalClusterRequest {
+export interface LocalClusterRequest extends ServerFlags {
   readonly directory: string;
   readonly replicas?: number | undefined;
   /** All replicas of a ledger with stake, with or without a seat. */
@@ -76,15 +76,11 @@ export function placeOf(name: string): number {
   return Number(/^r([1-9]\d{0,2})$/.exec(name)?.[1] ?? 0);
 }
 
-export function localMember(
-  { directory, portOffset = 0 }: LocalClusterRequest,
-  name: string,
-  place: number,
-): LocalMember {
-  const folder = join(directory, name);
+export function localMember(request: LocalClusterRequest, name: string, place: number): LocalMember {
+  const folder = join(request.directory, name);
   return {
     name,
-    ...portsOf(place - 1, portOffset),
+    ...portsOf(place - 1, request),
     folder,
     config: join(folder, CONFIG_FILE),
     log: join(folder, "log.jsonl"),
@@ -108,9 +104,10 @@ export function flagsOf(
     ["peers.addresses", listOf(({ peer }) => peer)],
   ]);
   for (const { name, settings = [] } of SERVERS) {
-    flags.set(`${name}.listen`, printAddress(member.servers[name]!));
+    const address = member.servers[name];
+    flags.set(`${name}.listen`, address === undefined ? "off" : printAddress(address));
     for (const { key, listsServers } of settings)
-      if (listsServers)
+      if (listsServers && address !== undefined)
         flags.set(
           `${name}.${key}`,
           listOf(({ servers }) => servers[name]!),
@@ -121,12 +118,12 @@ export function flagsOf(
 }
 
 async function createCluster(request: LocalClusterRequest): Promise<Genesis> {
-  const { directory, durability = "fsync", portOffset = 0, valueMib, services } = request;
+  const { directory, durability = "fsync", valueMib, services } = request;
   // The members of a ledger usually do not trust each other.
   const hasLedger = services?.["ledger"] !== undefined;
   const { replicas = hasLedger ? 4 : 5, byzantine = hasLedger && replicas >= 4 && !request.crash ? 1 : 0 } = request;
   const all = Array.from({ length: request.candidates ?? replicas }, (_, index) => {
-    return { name: `r${index + 1}`, stake: 1, ...portsOf(index, portOffset) };
+    return { name: `r${index + 1}`, stake: 1, ...portsOf(index, request) };
   });
   const fault = { byzantine, crash: request.crash ?? defaultCrash(replicas, byzantine) };
   const [members, candidates] = [all.slice(0, replicas), all.slice(replicas)];
@@ -140,10 +137,11 @@ async function createCluster(request: LocalClusterRequest): Promise<Genesis> {
   return genesis;
 }
 
-function portsOf(index: number, offset: number): Pick<NewMember, "peer" | "servers"> {
+function portsOf(index: number, request: LocalClusterRequest): Pick<NewMember, "peer" | "servers"> {
+  const { portOffset: offset = 0 } = request;
   return {
     peer: { host: "127.0.0.1", port: PEER_PORT + offset + index + 1 },
-    servers: localServers(offset + index + 1),
+    servers: localServers(offset + index + 1, request),
   };
 }
 
@@ -192,8 +190,9 @@ export class PortError extends Error {
 export async function checkPorts(members: readonly LocalMember[]): Promise<void> {
   const taken: string[] = [];
   for (const { name, peer, servers } of members) {
-    const uses = [...SERVERS.map((server) => [server.title, servers[server.name]!] as const), ["peers", peer] as const];
+    const uses = [...SERVERS.map((server) => [server.title, servers[server.name]] as const), ["peers", peer] as const];
     for (const [use, address] of uses) {
+      if (address === undefined) continue;
       const code = await listenError(address);
       if (code !== undefined) taken.push(`${printAddress(address)} (${use} of ${name}, ${code})`);
     }

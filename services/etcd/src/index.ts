@@ -1,0 +1,50 @@
+// The etcd service.
+import { commaList, MEMBER_ADDRESSES, type Service } from "@quorate/server";
+import { z } from "zod";
+import { etcdModule } from "./module/index.ts";
+import type { EtcdSettings } from "./server/etcd-server.ts";
+
+export type { EtcdSettings };
+
+export const etcdService: Service<"etcd", EtcdSettings> = {
+  name: "etcd",
+  module: etcdModule,
+  server: {
+    title: "etcd",
+    clients: "etcd clients",
+    localPort: 2_378,
+    isOptional: true,
+    scheme: "http",
+    settings: [
+      {
+        key: "hosts",
+        help: "additional host names of the etcd server, for its JSON gateway; the first one is announced to clients",
+        value: "NAME,…",
+        fromText: commaList,
+        schema: z.array(z.string(), { error: "give a list of host names" }),
+      },
+      {
+        key: "others",
+        help: "etcd addresses of members for the member list, if they differ from those that the members announce",
+        ...MEMBER_ADDRESSES,
+        listsServers: true,
+      },
+      {
+        key: "progress",
+        help: "seconds between two notifications of progress, for idle watches that ask for them",
+        value: "SECONDS",
+        fromText: Number,
+        schema: z
+          .number({ error: "give a number of seconds" })
+          .min(0.1, { error: "give 0.1 or more" })
+          .max(86_400, { error: "give 86400 or less" }),
+        default: "5",
+      },
+    ],
+    async start({ settings, ...host }) {
+      // Loaded here, because most replicas do not run this server.
+      const { startEtcdServer } = await import("./server/etcd-server.ts");
+      return await startEtcdServer({ ...settings, ...host });
+    },
+  },
+};

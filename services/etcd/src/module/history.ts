@@ -1,0 +1,239 @@
+// The commands that read the history of the keys, and those that shorten it.
+import {
+  array,
+  bulk,
+  type CommandContext,
+  type CommandDefinition,
+  type DeadlineKind,
+  integer,
+  NO_KEYS,
+  NULL,
+  OK,
+  type Reply,
+  readU48,
+  syntaxError,
+  U48_MAX,
+  u48,
+} from "@quorate/machine";
+import { ALL_KEYS, contains, type KeyRange, rangeOf } from "./key-range.ts";
+import { keyValue } from "./kv.ts";
+import { PUT_EXAMPLE, printedColor } from "./kv-commands.ts";
+import { Permits } from "./roles.ts";
+import { type Change, COMPACTION, NO_LEASE, openForReads, openForWrites, Store } from "./store.ts";
+import { Words } from "./words.ts";
+
+/** After this much, a page of events ends with its revision. After twice as much, it ends inside the revision. */
+const PAGE_CHANGES = 256;
+const PAGE_BYTES = 384 * 1024;
+const VERSIONS_MAX = 100;
+
+export const compactions: DeadlineKind = {
+  name: COMPACTION,
+  run(context, { id }, itemsMax) {
+    const store = new Store(context);
+    const { state } = store;
+    state.floor = Math.max(state.floor, Math.min(readU48(id, 0), state.compacted));
+    state.hasGarbage = true;
+    const items = store.removeGarbage(itemsMax);
+    // All compactions share the deadline for the rest.
+    if (state.hasGarbage) store.records.setDeadline(COMPACTION, u48(0), context.time);
+    store.save();
+    return { items };
+  },
+};
+
+interface EventsRequest {
+  readonly range: KeyRange;
+  readonly first: number;
+  readonly skipped: number;
+  readonly last: number;
+  readonly form: "KEYSONLY" | "PREVIOUS" | undefined;
+}
+
+/** The position after the page, and its events. */
+function pageOf(store: Store, { first, form, last, range, skipped }: EventsRequest): [number, number, Reply[]] {
+  const { budget } = store.context;
+  const events: Reply[] = [];
+  let [scanned, bytes] = [0, 0];
+  if (last < first) return [first, skipped, events];
+  for (const change of store.changes(first, skipped, last)) {
+    const fill = Math.max(scanned++ / PAGE_CHANGES, bytes / PAGE_BYTES);
+    if (fill >= 2 || (change.number === 0 && (fill >= 1 || skipped > 0)))
+      return [change.revision, change.number, events];
+    if (!contains(range, change.key)) continue;
+    const event = form === "KEYSONLY" ? [bulk(change.key), integer(change.revision)] : eventOf(store, change, form);
+    events.push(array(event));
+    bytes += event.reduce((sum, item) => sum + sizeOf(item), 0);
+    budget.step(event.length);
+  }
+  return [last + 1, 0, events];
+}
+
+const sizeOf = (reply: Reply): number =>
+  reply.kind === "array"
+    ? sizeOf(reply.items[0]!) + sizeOf(reply.items[1]!)
+    : reply.kind === "bulk"
+      ? reply.value.length
+      : 0;
+
+function eventOf(store: Store, change: Change, form: EventsRequest["form"]): readonly Reply[] {
+  const { isDeletion, key, position, replaced, revision } = change;
+  const at = (place: string): Reply => {
+    const { value, version } = store.read(key, place);
+    return keyValue(version, value);
+  };
+  const deleted = {
+    key,
+    position,
+    version: 0,
+    createRevision: 0,
+    modRevision: revision,
+    lease: NO_LEASE,
+    valueBytes: 0,
+  };
+  const after = isDeletion ? keyValue(deleted, "") : at(position);
+  if (form !== "PREVIOUS" || replaced === "") return [after, NULL];
+  // A transaction can change a key twice. Both events then show the key as it was before the transaction.
+  const previous = readU48(replaced, 0) < revision ? replaced : store.find(key, revision - 1)?.position;
+  return [after, previous === undefined ? NULL : at(previous)];
+}
+
+function openForCompaction(context: CommandContext, command: string): Store {
+  new Permits(context, command).check(ALL_KEYS, "write");
+  return openForWrites(context);
+}
+
+const UPDATE = { run: "ETCD.PUT color blue", reply: "1) (integer) 3\n2) (nil)" };
+
+export const historyCommands: readonly CommandDefinition[] = [
+  {
+    name: "ETCD.COMPACT",
+    arity: 2,
+    flags: ["write", "dangerous", "changes-no-keys"],
+    keys: NO_KEYS,
+    summary:
+      "Discards the history before a revision. Reads of it fail at once, and later commits free its space. The user must be allowed to write all keys. Returns the revision.",
+    syntax: "ETCD.COMPACT revision",
+    examples: [
+      PUT_EXAMPLE,
+      UPDATE,
+      { run: "ETCD.COMPACT 3", reply: "(integer) 3" },
+      {
+        run: "ETCD.RANGE color REVISION 2",
+        reply: "(error) OUTOFRANGE etcdserver: mvcc: required revision has been compacted",
+      },
+    ],
+    run(context, args) {
+      const store = openForCompaction(context, "ETCD.COMPACT");
+      store.compact(new Words(args).integer());
+      store.save();
+      return integer(store.state.revision);
+    },
+  },
+  {
+    name: "ETCD.EVENTS",
+    arity: -2,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    summary:
+      "Reads a page of the changes of a key or a range. Returns the revision, the revision of the last compaction, the values of FROM and SKIP for the next page, and the events; null if they are gone. An event has the key after the change, with the version 0 if it was deleted, and with PREVIOUS the key before. With KEYSONLY, it has only the name and the revision.",
+    syntax: "ETCD.EVENTS key [END end] [FROM revision [SKIP changes]] [TO revision] [PREVIOUS | KEYSONLY]",
+    examples: [
+      PUT_EXAMPLE,
+      {
+        run: "ETCD.EVENTS a END z FROM 1 KEYSONLY",
+        reply:
+          '1) (integer) 2\n2) (integer) -1\n3) (integer) 3\n4) (integer) 0\n5) 1) 1) "color"\n      2) (integer) 2',
+      },
+    ],
+    run(context, args) {
+      const [words, store] = [new Words(args), openForReads(context)];
+      const { compacted, floor, revision } = store.state;
+      const range = words.range();
+      const first = words.takes("FROM") ? words.integer() : revision + 1;
+      const skipped = words.takes("SKIP") ? words.integer() : 0;
+      const last = Math.min(revision, words.takes("TO") ? words.integer() : revision);
+      const form = words.isDone ? undefined : words.oneOf(["PREVIOUS", "KEYSONLY"]);
+      words.end();
+      if (first < 0 || skipped < 0 || skipped >= 2 ** 24) throw syntaxError();
+      new Permits(context, "ETCD.EVENTS").check(range, "read");
+      const [next, number, events] =
+        first < floor ? [first, skipped, undefined] : pageOf(store, { range, first, skipped, last, form });
+      return array([...[revision, compacted, next, number].map(integer), events === undefined ? NULL : array(events)]);
+    },
+  },
+  {
+    name: "ETCD.HISTORY",
+    arity: -2,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    summary:
+      "Returns up to 100 versions of a key, the newest first, back to the last compaction. A deletion has the version 0. Large values make the list shorter; continue with BEFORE.",
+    syntax: "ETCD.HISTORY key [BEFORE revision]",
+    examples: [
+      PUT_EXAMPLE,
+      UPDATE,
+      { run: "ETCD.HISTORY color", reply: `${printedColor("1) ", "blue", 3)}\n${printedColor("2) ", "red", 2)}` },
+    ],
+    run(context, args) {
+      const [words, store] = [new Words(args), openForReads(context)];
+      const key = words.key();
+      let revision = Math.min(U48_MAX, words.takes("BEFORE") ? words.integer() : U48_MAX);
+      words.end();
+      new Permits(context, "ETCD.HISTORY").check(rangeOf(key), "read");
+      const versions: Reply[] = [];
+      for (let bytes = 0; revision > Math.max(0, store.state.compacted) && bytes < PAGE_BYTES; ) {
+        const found = store.before(key, revision);
+        if (found === undefined || versions.length === VERSIONS_MAX) break;
+        versions.push(keyValue(found, found.version === 0 ? "" : store.valueOf(found)));
+        [revision, bytes] = [found.modRevision, bytes + found.valueBytes];
+      }
+      return array(versions);
+    },
+  },
+  {
+    name: "ETCD.RETAIN",
+    arity: 2,
+    flags: ["write", "dangerous", "changes-no-keys"],
+    keys: NO_KEYS,
+    summary:
+      "Makes the store compact itself, and keep at least so many revisions. With 0, the default, it keeps all until `ETCD.COMPACT`. The user must be allowed to write all keys.",
+    syntax: "ETCD.RETAIN revisions",
+    examples: [{ run: "ETCD.RETAIN 10000", reply: "OK" }],
+    run(context, args) {
+      const [store, revisions] = [openForCompaction(context, "ETCD.RETAIN"), new Words(args).integer()];
+      if (revisions < 0 || revisions > U48_MAX) throw syntaxError();
+      store.state.retained = revisions;
+      store.save();
+      return OK;
+    },
+  },
+  {
+    name: "ETCD.STATUS",
+    arity: 1,
+    flags: ["readonly", "fast"],
+    keys: NO_KEYS,
+    summary:
+      "Describes the store: its revision, that of the last compaction, whether the space of that compaction is free, the setting of `ETCD.RETAIN`, the number of keys, the bytes of keys and leases, the bytes of all values and events, and the phase of an import.",
+    syntax: "ETCD.STATUS",
+    examples: [
+      {
+        run: "ETCD.STATUS",
+        reply: [
+          ' 1) "revision"\n 2) (integer) 1\n 3) "compacted"\n 4) (integer) -1\n 5) "compacting"\n 6) (integer) 0',
+          ' 7) "retained"\n 8) (integer) 0\n 9) "keys"\n10) (integer) 0\n11) "key-bytes"\n12) (integer) 0',
+          '13) "history-bytes"\n14) (integer) 0\n15) "phase"\n16) "serving"',
+        ].join("\n"),
+      },
+    ],
+    run(context) {
+      const { bytes, state } = new Store(context);
+      const { compacted, floor, hasGarbage, keyCount: keys, retained, revision } = state;
+      const compacting = Number(hasGarbage || floor < compacted);
+      const sizes = { "key-bytes": bytes.current, "history-bytes": bytes.history };
+      const numbers = Object.entries({ revision, compacted, compacting, retained, keys, ...sizes });
+      const entries = numbers.map(([name, value]) => [bulk(name), integer(value)] as const);
+      return { kind: "map", entries: [...entries, [bulk("phase"), bulk(state.phase)]] };
+    },
+  },
+];

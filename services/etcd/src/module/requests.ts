@@ -1,0 +1,194 @@
+// The requests of etcd's KV service, and the checks that do not depend on the state. The checks have etcd's order, because the first
+// one that fails determines the error.
+import { type Budget, type ByteString, int64, syntaxError } from "@quorate/machine";
+import { errors } from "./errors.ts";
+import { contains, type KeyRange } from "./key-range.ts";
+import { NO_LEASE } from "./store.ts";
+import type { Words } from "./words.ts";
+
+/** The places in these lists are the numbers of etcd's enumerations. */
+export const SORT_TARGETS = ["KEY", "VERSION", "CREATE", "MOD", "VALUE"] as const;
+export const SORT_ORDERS = ["NONE", "ASCEND", "DESCEND"] as const;
+export const COMPARE_TARGETS = ["VERSION", "CREATE", "MOD", "VALUE", "LEASE"] as const;
+export const COMPARE_RESULTS = ["=", ">", "<", "!="] as const;
+
+/** etcd's default. A transaction inside another one gets what the outer one leaves. */
+export const OPERATIONS_MAX = 128;
+
+export interface RangeRequest {
+  readonly kind: "RANGE";
+  readonly range: KeyRange;
+  /** 0 or less: no limit. */
+  limit: number;
+  /** 0 or less: the newest. */
+  revision: number;
+  target: (typeof SORT_TARGETS)[number];
+  order: (typeof SORT_ORDERS)[number];
+  isKeysOnly: boolean;
+  isCountOnly: boolean;
+  isSlice: boolean;
+  /** Bounds of the revisions of the keys; 0: none. */
+  readonly bounds: Record<"MINMOD" | "MAXMOD" | "MINCREATE" | "MAXCREATE", number>;
+}
+
+export interface PutRequest {
+  readonly kind: "PUT";
+  readonly key: ByteString;
+  readonly value: ByteString;
+  lease: ByteString;
+  wantsPrevious: boolean;
+  keepsValue: boolean;
+  keepsLease: boolean;
+}
+
+export interface DeleteRequest {
+  readonly kind: "DELETE";
+  readonly range: KeyRange;
+  readonly wantsPrevious: boolean;
+}
+
+export interface Comparison {
+  readonly range: KeyRange;
+  readonly target: (typeof COMPARE_TARGETS)[number];
+  readonly result: (typeof COMPARE_RESULTS)[number];
+  readonly operand: ByteString | bigint;
+}
+
+export interface TxnRequest {
+  readonly kind: "TXN";
+  readonly comparisons: readonly Comparison[];
+  readonly success: readonly Request[];
+  readonly failure: readonly Request[];
+}
+
+export type Request = RangeRequest | PutRequest | DeleteRequest | TxnRequest;
+
+export function parseRange(words: Words): RangeRequest {
+  const request: RangeRequest = {
+    kind: "RANGE",
+    range: words.range(),
+    limit: 0,
+    revision: 0,
+    target: "KEY",
+    order: "NONE",
+    isKeysOnly: false,
+    isCountOnly: false,
+    isSlice: false,
+    bounds: { MINMOD: 0, MAXMOD: 0, MINCREATE: 0, MAXCREATE: 0 },
+  };
+  while (!words.isDone) {
+    const option = words.option();
+    if (option === "LIMIT") request.limit = words.integer();
+    else if (option === "REVISION") request.revision = words.integer();
+    else if (option === "KEYSONLY") request.isKeysOnly = true;
+    else if (option === "COUNTONLY") request.isCountOnly = true;
+    else if (option === "SLICE") request.isSlice = true;
+    else if (option === "SORT") {
+      request.target = words.oneOf(SORT_TARGETS, errors.invalidSort);
+      request.order = words.oneOf(SORT_ORDERS, errors.invalidSort);
+    } else if (Object.hasOwn(request.bounds, option))
+      request.bounds[option as keyof RangeRequest["bounds"]] = words.integer();
+    else throw syntaxError();
+  }
+  if (request.isSlice && (needsAllKeys(request) || request.target !== "KEY")) throw errors.invalidSlice();
+  return request;
+}
+
+/** Whether the limit applies only after all keys were read. As in etcd, a target without an order sorts just the first keys. */
+export const needsAllKeys = ({ bounds, order, target }: RangeRequest): boolean =>
+  (order !== "NONE" && (target !== "KEY" || order !== "ASCEND")) ||
+  bounds.MINMOD !== 0 ||
+  bounds.MAXMOD !== 0 ||
+  bounds.MINCREATE !== 0 ||
+  bounds.MAXCREATE !== 0;
+
+export function parsePut(words: Words): PutRequest {
+  const request: PutRequest = {
+    kind: "PUT",
+    key: words.key(),
+    value: words.value(),
+    lease: NO_LEASE,
+    wantsPrevious: false,
+    keepsValue: false,
+    keepsLease: false,
+  };
+  while (!words.isDone) {
+    const option = words.oneOf(["LEASE", "PREVIOUS", "KEEPVALUE", "KEEPLEASE"]);
+    if (option === "LEASE") request.lease = words.lease();
+    else if (option === "PREVIOUS") request.wantsPrevious = true;
+    else if (option === "KEEPVALUE") request.keepsValue = true;
+    else request.keepsLease = true;
+  }
+  if (request.keepsValue && request.value !== "") throw errors.valueProvided();
+  if (request.keepsLease && request.lease !== NO_LEASE) throw errors.leaseProvided();
+  return request;
+}
+
+export function parseDelete(words: Words): DeleteRequest {
+  const request = { kind: "DELETE", range: words.range(), wantsPrevious: words.takes("PREVIOUS") } as const;
+  words.end();
+  return request;
+}
+
+export function parseTxn(words: Words, operationsMax: number = OPERATIONS_MAX): TxnRequest {
+  const clauses = { IF: [] as Words[], THEN: [] as Words[], ELSE: [] as Words[] };
+  let most = 0;
+  while (!words.isDone) {
+    most = Math.max(most, clauses[words.oneOf(["IF", "THEN", "ELSE"])].push(words.counted()));
+    if (most > operationsMax) throw errors.tooManyOperations();
+  }
+  const parse = (clause: Words): Request => parseOperation(clause, operationsMax - most);
+  const comparisons = clauses.IF.map(parseComparison);
+  return { kind: "TXN", comparisons, success: clauses.THEN.map(parse), failure: clauses.ELSE.map(parse) };
+}
+
+function parseComparison(words: Words): Comparison {
+  const [range, target, result] = [words.range(), words.oneOf(COMPARE_TARGETS), words.oneOf(COMPARE_RESULTS)];
+  const operand = target === "VALUE" ? words.value() : int64(words.text());
+  words.end();
+  return { range, target, result, operand };
+}
+
+function parseOperation(words: Words, operationsMax: number): Request {
+  const kind = words.oneOf(["RANGE", "PUT", "DELETE", "TXN"]);
+  if (kind === "TXN") return parseTxn(words, operationsMax);
+  return kind === "RANGE" ? parseRange(words) : kind === "PUT" ? parsePut(words) : parseDelete(words);
+}
+
+interface Writes {
+  readonly puts: Set<ByteString>;
+  readonly deletions: KeyRange[];
+}
+
+/** Throws if the operations can put a key twice, or put and delete it. As in etcd, a deletion without an end does not count. */
+export function checkDistinctWrites(operations: readonly Request[], budget: Budget): Writes {
+  const puts = new Set<ByteString>();
+  const deletions = operations.flatMap((each) =>
+    each.kind === "DELETE" && each.range.to !== undefined ? each.range : [],
+  );
+  const addPut = (key: ByteString): void => {
+    budget.readBytes((1 + deletions.length) * (16 + key.length));
+    if (puts.has(key) || deletions.some((range) => contains(range, key))) throw errors.duplicateKey();
+    puts.add(key);
+  };
+  for (const operation of operations) {
+    if (operation.kind !== "TXN") continue;
+    const branches = [operation.success, operation.failure].map((branch) => checkDistinctWrites(branch, budget));
+    for (const key of new Set(branches.flatMap((branch) => [...branch.puts]))) addPut(key);
+    for (const range of branches.flatMap((branch) => branch.deletions)) {
+      budget.step();
+      deletions.push(range);
+    }
+  }
+  for (const operation of operations) if (operation.kind === "PUT") addPut(operation.key);
+  return { puts, deletions };
+}
+
+/** The request and all requests inside it, of both branches. */
+export function* allOf(request: Request): Generator<Request> {
+  const waiting = [request];
+  for (const each of waiting) {
+    yield each;
+    if (each.kind === "TXN") waiting.push(...each.success, ...each.failure);
+  }
+}

@@ -1,0 +1,367 @@
+// Keys with their earlier versions. The cluster has one such store, and so has each tenant.
+//
+// Records of the kind `etcd`:
+//   s                     the revisions and the settings
+//   G k key               head: the last change of a key, without its value
+//   G l lease             a lease (leases.ts)
+//   G a lease key         a key that is attached to a lease
+// Records of the kind `etcd.history`:
+//   G v key position      version: a value, and what the head said of it
+//   G e position          event: the key of a change, in the order of all changes
+//
+// A position is a revision, and the number of a change in it. G is the generation, which changes when an import begins.
+// A deletion has a version only after its key was created again. Until then, the head says all about it.
+import {
+  afterPrefix,
+  type ByteString,
+  type CommandContext,
+  type Entry,
+  type RecordKind,
+  type Records,
+  readU48,
+  sized,
+  Unpacker,
+  u48,
+  varint,
+} from "@quorate/machine";
+import { errors } from "./errors.ts";
+import { isEmpty, isOneKey, type KeyRange } from "./key-range.ts";
+
+const CURRENT: RecordKind = { name: "etcd", isForTenants: true };
+const HISTORY: RecordKind = { name: "etcd.history", isForTenants: true };
+
+export const COMPACTION = "etcd.compaction";
+/** Watches that were open before a compaction have so long to read the events that it removes. */
+const COMPACTION_DELAY_MS = 1000;
+
+/** The id of a lease is a signed 64-bit integer in decimal. */
+export const NO_LEASE = "0";
+/** A record has 1,480 bytes for its key, with the name of its kind, the id of a lease or a position. */
+export const KEY_BYTES_MAX = 1400;
+
+/** Clients of the old cluster may have seen revisions after the backup. Their caches are valid only if no revision repeats. */
+const REVISIONS_SKIPPED = 1_000_000_000;
+const CLUSTER_CHARACTERS = 16;
+
+/** For each key that a command keeps in memory until it has its reply. */
+export const COLLECTED_STEPS = 16;
+
+const PAGE = 256;
+/** To remove so many bytes of values counts as the removal of one more event. */
+const BYTES_PER_ITEM = 8192;
+
+/** A key after one of its changes. */
+export interface Version {
+  readonly key: ByteString;
+  readonly position: ByteString;
+  /** The number of writes since the creation; 0 after a deletion. */
+  readonly version: number;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly lease: ByteString;
+  readonly valueBytes: number;
+}
+
+export interface Change {
+  readonly key: ByteString;
+  readonly revision: number;
+  readonly number: number;
+  readonly position: ByteString;
+  readonly isDeletion: boolean;
+  /** The position of the version that it replaces; empty if it creates the key. */
+  readonly replaced: ByteString;
+  readonly replacedBytes: number;
+}
+
+/** `copying`: an import has written a part of the keys. `following`: it has all keys, and writes the changes of its source. */
+export const PHASES = ["serving", "copying", "following"] as const;
+
+interface State {
+  revision: number;
+  /** Reads and new watches cannot begin below it; -1 before the first compaction, as in etcd. */
+  compacted: number;
+  /** The events below it may be gone. It follows `compacted` after a delay. */
+  floor: number;
+  /** Events below the floor may still exist. */
+  hasGarbage: boolean;
+  keyCount: number;
+  /** The number of revisions that the store keeps without a request for compaction; 0: all. */
+  retained: number;
+  generation: number;
+  phase: (typeof PHASES)[number];
+}
+
+/** For one command or deadline. After a change, call `save`. */
+export class Store {
+  readonly context: CommandContext;
+  readonly state: State;
+  readonly records: Records;
+  readonly #history: Records;
+  /** The state is from a backup, and no write has stored its new revision yet. */
+  readonly #isRestored: boolean;
+  /** The number of changes in the revision that this command has begun. */
+  #changes = 0;
+
+  constructor(context: CommandContext) {
+    this.context = context;
+    this.records = context.records(CURRENT);
+    this.#history = context.records(HISTORY);
+    const record = this.records.get("s");
+    const from = new Unpacker(record ?? "");
+    this.#isRestored = record !== undefined && from.sized() !== clusterOf(context);
+    const state = (this.state = record === undefined ? { ...FIRST_STATE } : unpackState(from));
+    if (this.#isRestored) state.floor = state.compacted = state.revision += REVISIONS_SKIPPED;
+  }
+
+  /** The beginning of the keys of all records besides the state. */
+  get prefix(): ByteString {
+    return `g${varint(this.state.generation)}`;
+  }
+
+  get bytes(): { readonly current: number; readonly history: number } {
+    return { current: this.records.usageOf(0).bytes, history: this.#history.usageOf(0).bytes };
+  }
+
+  save(): void {
+    const { compacted, retained, revision } = this.state;
+    if (this.#isRestored) this.#scheduleRemoval();
+    // In steps of a tenth, because each compaction has a deadline.
+    if (retained > 0 && revision - compacted > 1.1 * retained + 1) this.compact(revision - retained);
+    this.records.put("s", sized(clusterOf(this.context)) + packState(this.state));
+  }
+
+  /** The key at a revision; undefined if it does not exist then. */
+  find(key: ByteString, revision: number = this.state.revision): Version | undefined {
+    const head = this.#head(key);
+    return head && this.#at(head, revision);
+  }
+
+  /** The keys of a range at a revision, in order. A key that exists only at other revisions has the version 0. */
+  *scan(range: KeyRange, revision: number = this.state.revision): Generator<Version> {
+    if (isOneKey(range)) {
+      const found = this.find(range.from, revision);
+      if (found !== undefined) yield found;
+    } else if (!isEmpty(range)) {
+      for (const [key, record] of entriesOf(this.records, `${this.prefix}k`, range)) {
+        const head = unpackVersion(key, new Unpacker(record));
+        yield this.#at(head, revision) ?? { ...head, version: 0, valueBytes: 0 };
+      }
+    }
+  }
+
+  valueOf({ key, position }: Version): ByteString {
+    return this.read(key, position).value;
+  }
+
+  /** The version that a put has written at this position. */
+  read(key: ByteString, position: ByteString): { readonly version: Version; readonly value: ByteString } {
+    const from = new Unpacker(this.#history.get(this.#versionsOf(key) + position)!);
+    return { version: unpackVersion(key, from), value: from.rest() };
+  }
+
+  /** The newest version of a key before a revision, which can be a deletion. Compaction may have removed older ones. */
+  before(key: ByteString, revision: number): Version | undefined {
+    const head = this.#head(key);
+    return head === undefined || head.modRevision < revision ? head : this.#olderVersion(key, revision);
+  }
+
+  /** The changes from a position to the end of a revision. `revision` must not be below the floor. */
+  *changes(revision: number, number: number, last: number): Generator<Change> {
+    const range = { from: positionOf(revision, number), to: u48(last + 1) };
+    for (const [position, record] of entriesOf(this.#history, `${this.prefix}e`, range))
+      yield unpackChange(position, record);
+  }
+
+  /** Returns the version that it replaces. `imported` has the numbers that the key has in another store. */
+  put(
+    key: ByteString,
+    value: ByteString,
+    lease: ByteString,
+    imported?: Pick<Version, "createRevision" | "version">,
+  ): Version | undefined {
+    const head = this.#head(key);
+    if (head?.version === 0) this.#history.put(this.#versionsOf(key) + head.position, packVersion(head));
+    const before = head?.version === 0 ? undefined : head;
+    const position = this.#addChange(key, false, before);
+    const { revision } = this.state;
+    const createRevision = imported?.createRevision ?? before?.createRevision ?? revision;
+    const version = imported?.version ?? (before?.version ?? 0) + 1;
+    this.write(
+      { key, position, version, createRevision, modRevision: revision, lease, valueBytes: value.length },
+      value,
+    );
+    if (before === undefined) this.state.keyCount++;
+    return before;
+  }
+
+  /** Writes a head and its version, without an event. */
+  write(version: Version, value: ByteString): void {
+    const packed = packVersion(version);
+    this.records.put(`${this.prefix}k${version.key}`, packed);
+    this.#history.put(this.#versionsOf(version.key) + version.position, packed + value);
+  }
+
+  /** `before` is the present version of the key. */
+  delete(before: Version): void {
+    const position = this.#addChange(before.key, true, before);
+    this.records.put(`${this.prefix}k${before.key}`, sized(position) + varint(0));
+    this.state.keyCount--;
+  }
+
+  /** The next change begins a new revision. */
+  endRevision(): void {
+    this.#changes = 0;
+  }
+
+  compact(revision: number): void {
+    if (revision <= this.state.compacted) throw errors.compacted();
+    if (revision > this.state.revision) throw errors.futureRevision();
+    this.state.compacted = revision;
+    this.#scheduleRemoval();
+  }
+
+  /** Removes events below the floor, and the versions that they have replaced. Returns the work, which is about `itemsMax` at most. */
+  removeGarbage(itemsMax: number): number {
+    const range = { from: "", to: u48(this.state.floor) };
+    let items = 0;
+    for (const [position, record] of entriesOf(this.#history, `${this.prefix}e`, range)) {
+      if (items >= itemsMax) return items;
+      const { isDeletion, key, replaced, replacedBytes } = unpackChange(position, record);
+      this.#history.delete(`${this.prefix}e${position}`);
+      if (replaced !== "") this.#history.delete(this.#versionsOf(key) + replaced);
+      if (isDeletion && this.#head(key)?.position === position) this.records.delete(`${this.prefix}k${key}`);
+      else if (isDeletion) this.#history.delete(this.#versionsOf(key) + position);
+      this.context.budget.readBytes(replacedBytes);
+      items += 1 + Math.floor(replacedBytes / BYTES_PER_ITEM);
+    }
+    this.state.hasGarbage = false;
+    return items;
+  }
+
+  /** Forgets all keys, leases and changes. */
+  clear(revision: number): void {
+    for (const records of [this.records, this.#history]) records.drop(this.prefix);
+    const generation = this.state.generation + 1;
+    const empty = { revision, compacted: revision, floor: revision, hasGarbage: false, keyCount: 0, generation };
+    Object.assign(this.state, empty);
+  }
+
+  #scheduleRemoval(): void {
+    this.records.setDeadline(COMPACTION, u48(this.state.compacted), this.context.start + COMPACTION_DELAY_MS);
+  }
+
+  #addChange(key: ByteString, isDeletion: boolean, before: Version | undefined): ByteString {
+    if (this.#changes === 0) this.state.revision++;
+    const position = positionOf(this.state.revision, this.#changes++);
+    const record = varint(Number(isDeletion)) + sized(before?.position ?? "") + varint(before?.valueBytes ?? 0) + key;
+    this.#history.put(`${this.prefix}e${position}`, record);
+    this.context.log.report(isDeletion ? "etcd.delete" : "etcd.put", key);
+    return position;
+  }
+
+  #head(key: ByteString): Version | undefined {
+    const record = this.records.get(`${this.prefix}k${key}`);
+    return record === undefined ? undefined : unpackVersion(key, new Unpacker(record));
+  }
+
+  #at(head: Version, revision: number): Version | undefined {
+    const found = head.modRevision <= revision ? head : this.#olderVersion(head.key, revision + 1);
+    return found?.version === 0 ? undefined : found;
+  }
+
+  #olderVersion(key: ByteString, revision: number): Version | undefined {
+    const from = this.#versionsOf(key);
+    const [entry] = this.#history.range({ from, to: from + u48(revision), reverse: true, limit: 1 });
+    return entry && unpackVersion(key, new Unpacker(entry[1]));
+  }
+
+  #versionsOf(key: ByteString): ByteString {
+    return `${this.prefix}v${sized(key)}`;
+  }
+}
+
+export function openForReads(context: CommandContext): Store {
+  const store = new Store(context);
+  if (store.state.phase === "copying") throw errors.importing();
+  return store;
+}
+
+/** A write during an import would take a revision of the source. */
+export function openForWrites(context: CommandContext): Store {
+  const store = new Store(context);
+  if (store.state.phase !== "serving") throw errors.importing();
+  return store;
+}
+
+/** The records of a range behind a prefix, without that prefix. The caller may change those that it has got. */
+export function* entriesOf(records: Records, prefix: ByteString, range: KeyRange): Generator<Entry> {
+  const to = range.to === undefined ? afterPrefix(prefix) : prefix + range.to;
+  // Most ranges are short, and each record of a page costs steps.
+  for (let [from, limit] = [prefix + range.from, 16]; ; limit = Math.min(PAGE, 4 * limit)) {
+    const page = records.range({ from, to, limit });
+    for (const [key, record] of page) yield [key.slice(prefix.length), record];
+    if (page.length < limit) return;
+    from = `${page.at(-1)![0]}\0`;
+  }
+}
+
+/** A command has too few steps for 2^24 changes. */
+export const positionOf = (revision: number, number: number): ByteString => u48(revision) + u48(number).slice(3);
+
+const clusterOf = ({ cluster }: CommandContext): ByteString => cluster.slice(0, CLUSTER_CHARACTERS);
+
+const FIRST_STATE: State = {
+  revision: 1,
+  compacted: -1,
+  floor: 0,
+  hasGarbage: false,
+  keyCount: 0,
+  retained: 0,
+  generation: 0,
+  phase: "serving",
+};
+
+function packState({
+  compacted,
+  floor,
+  generation,
+  hasGarbage,
+  keyCount,
+  phase,
+  retained,
+  revision,
+}: State): ByteString {
+  const revisions = u48(revision) + varint(compacted + 1) + varint(floor) + varint(Number(hasGarbage));
+  return revisions + u48(keyCount) + varint(retained) + varint(generation) + varint(PHASES.indexOf(phase));
+}
+
+const unpackState = (from: Unpacker): State => ({
+  revision: from.u48(),
+  compacted: from.varint() - 1,
+  floor: from.varint(),
+  hasGarbage: from.varint() === 1,
+  keyCount: from.u48(),
+  retained: from.varint(),
+  generation: from.varint(),
+  phase: PHASES[from.varint()]!,
+});
+
+function packVersion({ createRevision, lease, position, valueBytes, version }: Version): ByteString {
+  const start = sized(position) + varint(version);
+  return version === 0 ? start : start + varint(createRevision) + sized(lease) + varint(valueBytes);
+}
+
+function unpackVersion(key: ByteString, from: Unpacker): Version {
+  const position = from.sized();
+  const [modRevision, version] = [readU48(position, 0), from.varint()];
+  if (version === 0) return { key, position, version, createRevision: 0, modRevision, lease: NO_LEASE, valueBytes: 0 };
+  const [createRevision, lease, valueBytes] = [from.varint(), from.sized(), from.varint()];
+  return { key, position, version, createRevision, modRevision, lease, valueBytes };
+}
+
+function unpackChange(position: ByteString, record: ByteString): Change {
+  const from = new Unpacker(record);
+  const [isDeletion, replaced, replacedBytes] = [from.varint() === 1, from.sized(), from.varint()];
+  const [revision, number] = [readU48(position, 0), readU48(position, 3) % 2 ** 24];
+  return { key: from.rest(), revision, number, position, isDeletion, replaced, replacedBytes };
+}

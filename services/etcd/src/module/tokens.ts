@@ -1,0 +1,96 @@
+// The tokens with which etcd's clients continue after they have sent their password. All replicas accept a token until it ends, or
+// until the secrets of its user change. The state has only its hash.
+import {
+  array,
+  type ByteString,
+  bulk,
+  type CommandContext,
+  type CommandDefinition,
+  type DeadlineKind,
+  integer,
+  NO_KEYS,
+  NULL,
+  OK,
+  type RecordKind,
+  sha1,
+  sized,
+  Unpacker,
+  type User,
+  u48,
+} from "@quorate/machine";
+import { errors } from "./errors.ts";
+import { Words } from "./words.ts";
+
+export const TOKENS: RecordKind = { name: "etcd.tokens", hasOwners: true };
+
+/** etcd's default. Servers extend a token that is in use. */
+export const TOKEN_MS: number = 5 * 60_000;
+
+export const tokenEnds: DeadlineKind = {
+  name: "etcd.token",
+  run: (context, { id }) => context.records(TOKENS).delete(id),
+};
+
+/** It changes with the secrets. Administrators can read their hashes anyway. */
+function markOf({ budget }: CommandContext, { nopass, passwords, tokens }: User): ByteString {
+  const secrets = [String(nopass), ...passwords, ...tokens].join(" ");
+  budget.hash(secrets.length);
+  return sha1(secrets);
+}
+
+function readToken(context: CommandContext, hash: ByteString) {
+  const records = context.records(TOKENS);
+  const record = records.get(hash);
+  if (record === undefined) return undefined;
+  const from = new Unpacker(record);
+  return { owner: records.ownerOf(hash)!, endsAt: from.u48(), name: from.sized(), mark: from.rest() };
+}
+
+const HASH = "6b86b273ff34fce19d6b804eff5a3f5747ada4eaa22f1d49c01e52ddb7875b4b";
+
+export const tokenCommands: readonly CommandDefinition[] = [
+  {
+    name: "ETCD.SIGNIN",
+    arity: 3,
+    // A timer could otherwise make a token after the password has changed.
+    flags: ["write", "no-multi", "changes-no-keys"],
+    keys: NO_KEYS,
+    summary:
+      "The etcd server runs it for a user whose password it has checked. The token with this hash is then valid for five minutes. Fails unless `USER.REVISION` is still that of the check.",
+    syntax: "ETCD.SIGNIN sha256 users-revision",
+    examples: [
+      {
+        run: `ETCD.SIGNIN ${HASH} 0`,
+        reply: "(error) INVALID give the SHA-256 hash of a token in hexadecimal, as a user that has signed in",
+      },
+    ],
+    run(context, args) {
+      const words = new Words(args);
+      const [hash, revision, user] = [words.text(), words.integer(), context.users.read(context.user)];
+      if (user === undefined || hash.length !== 64 || !/^[0-9a-f]+$/.test(hash)) throw errors.invalidToken();
+      if (revision !== context.users.revision) throw errors.usersChanged();
+      const [records, before, endsAt] = [context.records(TOKENS), readToken(context, hash), context.start + TOKEN_MS];
+      if (before !== undefined && before.owner !== user.id) throw errors.invalidToken();
+      if (before !== undefined) records.clearDeadline(tokenEnds.name, hash, before.endsAt, user.id);
+      records.put(hash, u48(endsAt) + sized(user.name) + markOf(context, user), user.id, user.tenant);
+      records.setDeadline(tokenEnds.name, hash, endsAt, user.id);
+      return OK;
+    },
+  },
+  {
+    name: "ETCD.TOKEN",
+    arity: 2,
+    flags: ["readonly", "admin", "no-multi"],
+    keys: NO_KEYS,
+    summary:
+      "Returns the user of the token with this hash, the log time at which the token ends, and `USER.REVISION`. Null if the token is invalid.",
+    syntax: "ETCD.TOKEN sha256",
+    examples: [{ run: `ETCD.TOKEN ${HASH}`, reply: "(nil)" }],
+    run(context, [hash]) {
+      const token = readToken(context, hash!);
+      const user = token && context.users.read(token.name);
+      if (token === undefined || user?.id !== token.owner || markOf(context, user) !== token.mark) return NULL;
+      return array([bulk(user.name), integer(token.endsAt), integer(context.users.revision)]);
+    },
+  },
+];

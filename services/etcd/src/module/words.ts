@@ -1,0 +1,97 @@
+// Reads the words of a command from left to right.
+import { type Arguments, type ByteString, int64, integerArgument, syntaxError } from "@quorate/machine";
+import { errors } from "./errors.ts";
+import { type KeyRange, rangeOf } from "./key-range.ts";
+import { KEY_BYTES_MAX } from "./store.ts";
+
+/** etcd's default limit for a request. */
+export const REQUEST_BYTES_MAX: number = 1.5 * 1024 * 1024;
+
+const OPTION_BYTES_MAX = 16;
+
+export class Words {
+  readonly #args: Arguments;
+  readonly #end: number;
+  #at: number;
+
+  constructor(args: Arguments, at = 0, end: number = args.length) {
+    this.#args = args;
+    this.#at = at;
+    this.#end = end;
+  }
+
+  get isDone(): boolean {
+    return this.#at >= this.#end;
+  }
+
+  text(): ByteString {
+    if (this.isDone) throw syntaxError();
+    return this.#args[this.#at++]!;
+  }
+
+  /** In upper case. */
+  option(): string {
+    return this.text().slice(0, OPTION_BYTES_MAX).toUpperCase();
+  }
+
+  /** Takes the next word if it is this option. */
+  takes(option: string): boolean {
+    const next = this.isDone ? "" : this.#args[this.#at]!;
+    if (next.length !== option.length || next.toUpperCase() !== option) return false;
+    this.#at++;
+    return true;
+  }
+
+  oneOf<const Option extends string>(options: readonly Option[], refusal: () => Error = syntaxError): Option {
+    const option = this.option() as Option;
+    if (!options.includes(option)) throw refusal();
+    return option;
+  }
+
+  /** A signed 64-bit integer. Rounding changes no result, because all revisions and counts are below 2^48. */
+  integer(): number {
+    return integerArgument(this.text());
+  }
+
+  lease(): ByteString {
+    return String(int64(this.text()));
+  }
+
+  /** A key that a command stores. */
+  key(): ByteString {
+    const key = this.#bound();
+    if (key.length > KEY_BYTES_MAX) throw errors.keyTooLong(KEY_BYTES_MAX);
+    return key;
+  }
+
+  value(): ByteString {
+    const value = this.text();
+    if (value.length > REQUEST_BYTES_MAX) throw errors.tooLarge();
+    return value;
+  }
+
+  /** `key [END end]` */
+  range(): KeyRange {
+    return rangeOf(shortBound(this.#bound()), this.takes("END") ? shortBound(this.text()) : "");
+  }
+
+  /** The words behind their number. */
+  counted(): Words {
+    const count = this.integer();
+    if (count < 1 || count > this.#end - this.#at) throw syntaxError();
+    return new Words(this.#args, this.#at, (this.#at += count));
+  }
+
+  end(): void {
+    if (!this.isDone) throw syntaxError();
+  }
+
+  #bound(): ByteString {
+    const key = this.text();
+    if (key === "") throw errors.emptyKey();
+    return key;
+  }
+}
+
+/** No stored key lies between a long bound and this part of it. */
+export const shortBound = (bound: ByteString): ByteString => bound.slice(0, KEY_BYTES_MAX + 1);

@@ -1,0 +1,123 @@
+// The connections of the server. At the limit of memory, the one that holds the most is closed. At the limit of connections, the one
+// that has been idle longest is.
+import type { Socket } from "node:net";
+import { ClientMemory, type MemoryUser, printAddress } from "@quorate/server";
+
+export interface ClientLimits {
+  readonly connectionsMax: number;
+  /** For the calls, watches and unread responses of all clients. */
+  readonly heldBytesMax: number;
+}
+
+export class Client implements MemoryUser {
+  readonly id: number;
+  readonly address: string;
+  readonly connectedAt: number = performance.now();
+  /** With TLS, the secure socket replaces the plain one. */
+  socket: Socket;
+  user: string | undefined;
+  lastMethod = "";
+  lastCallAt: number = this.connectedAt;
+  calls = 0;
+  readonly #memory: ClientMemory;
+  readonly #onDisconnect: () => void;
+  #bytes = 0;
+  #isGone = false;
+
+  constructor(id: number, socket: Socket, memory: ClientMemory, onDisconnect: () => void) {
+    this.id = id;
+    this.socket = socket;
+    this.address = addressOf(socket);
+    this.#memory = memory;
+    this.#onDisconnect = onDisconnect;
+  }
+
+  begin(method: string): void {
+    this.calls++;
+    this.lastMethod = method;
+    this.lastCallAt = performance.now();
+  }
+
+  end(): void {
+    this.calls--;
+  }
+
+  hold(bytes: number): void {
+    if (!this.#isGone) this.#memory.reserve(this, (this.#bytes += bytes));
+  }
+
+  /** At the limit of memory. */
+  disconnect(): void {
+    this.#onDisconnect();
+    this.close();
+  }
+
+  close(): void {
+    this.#isGone = true;
+    this.#memory.reserve(this, 0);
+    this.socket.destroy();
+  }
+}
+
+export class Clients {
+  readonly #limits: ClientLimits;
+  readonly #memory: ClientMemory;
+  readonly #nextId: () => number;
+  readonly #refused: (reason: string, client: string) => void;
+  /** By address, because a secure socket is another object than its connection. */
+  readonly #open = new Map<string, Client>();
+
+  constructor(limits: ClientLimits, nextId: () => number, refused: (reason: string, client: string) => void) {
+    this.#limits = limits;
+    this.#memory = new ClientMemory(limits.heldBytesMax);
+    this.#nextId = nextId;
+    this.#refused = refused;
+  }
+
+  get all(): readonly Client[] {
+    return [...this.#open.values()];
+  }
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  get heldBytes(): number {
+    return this.#memory.bytes;
+  }
+
+  /** Closes the socket if there is no room for it. */
+  add(socket: Socket): void {
+    const address = addressOf(socket);
+    if (socket.remotePort === undefined || (this.size >= this.#limits.connectionsMax && !this.#closeIdlest())) {
+      this.#refused("connections", address);
+      socket.destroy();
+      return;
+    }
+    const client = new Client(this.#nextId(), socket, this.#memory, () => this.#refused("memory", address));
+    const name = nameOf(socket);
+    this.#open.set(name, client);
+    socket.once("close", () => {
+      if (this.#open.get(name) === client) this.#open.delete(name);
+      client.close();
+    });
+  }
+
+  of(socket: Socket): Client | undefined {
+    return this.#open.get(nameOf(socket));
+  }
+
+  #closeIdlest(): boolean {
+    let idlest: readonly [string, Client] | undefined;
+    for (const entry of this.#open)
+      if (entry[1].calls === 0 && entry[1].lastCallAt < (idlest?.[1].lastCallAt ?? Infinity)) idlest = entry;
+    idlest?.[1].close();
+    return idlest !== undefined && this.#open.delete(idlest[0]);
+  }
+}
+
+const addressOf = ({ remoteAddress = "", remotePort = 0 }: Socket): string =>
+  printAddress({ host: remoteAddress, port: remotePort });
+
+/** A client can use one port for connections to several addresses of this machine. */
+const nameOf = (socket: Socket): string => `${addressOf(socket)} ${socket.localAddress}`;

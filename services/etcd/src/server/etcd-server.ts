@@ -1,0 +1,330 @@
+// The server for etcd's clients: gRPC and the JSON gateway on one port.
+//
+// It finds the user of a call before it decodes a request. The memory of all calls is bounded, and so is the time that watches take
+// in one turn of the event loop.
+import type { ServerHttp2Stream } from "node:http2";
+import {
+  type ClientControls,
+  type ClientServer,
+  type Counter,
+  countRefusals,
+  HELD_BYTES_MAX,
+  type Instruments,
+  type Listen,
+  type Log,
+  MemberUrls,
+  printAddress,
+  type ServerHost,
+  type ServerTls,
+  SiteGuard,
+} from "@quorate/server";
+import { Watches } from "../watch/watches.ts";
+import { bytesOfText } from "../wire/messages.ts";
+import { METHODS, type Method } from "../wire/schema.ts";
+import { etcdError, Status } from "../wire/status.ts";
+import { AUTH, authenticate } from "./auth.ts";
+import { Call, type Protocol } from "./call.ts";
+import { Callers } from "./callers.ts";
+import { type ClientLimits, Clients } from "./clients.ts";
+import { CLUSTER, ETCD_VERSION } from "./cluster.ts";
+import { Counts } from "./counts.ts";
+import { Gateway, type HttpExchange, sendError, sendJson } from "./gateway.ts";
+import { Grpc, refuseStream } from "./grpc.ts";
+import { type Handler, readStale, type ServerParts, statusNumber } from "./handler.ts";
+import { KV } from "./kv.ts";
+import { LEASES } from "./leases.ts";
+import { Listener, type Request } from "./listener.ts";
+import { LOCKS } from "./locks.ts";
+import { ClientStream, watch } from "./watch.ts";
+
+export interface EtcdSettings {
+  /** Accepted names in the Host header of the gateway, besides loopback names and the address of `listen`. */
+  readonly hosts?: readonly string[] | undefined;
+  /** Addresses of the etcd servers of the other members, by name. */
+  readonly others?: ReadonlyMap<string, Listen> | undefined;
+  /** Seconds between two notifications of progress. */
+  readonly progress?: number | undefined;
+  readonly limits?: Partial<ClientLimits> | undefined;
+}
+
+export interface EtcdServerOptions extends Omit<ServerHost, "settings">, EtcdSettings {}
+
+const HANDLERS: Readonly<Record<string, Handler>> = { ...KV, Watch: watch, ...LEASES, ...CLUSTER, ...AUTH, ...LOCKS };
+const BY_PATH = new Map([...METHODS.values()].map((method) => [method.path, method]));
+const BY_GATEWAY_PATH = new Map(
+  [...METHODS.values()].flatMap((method) => method.gatewayPaths.map((path) => [path, method] as const)),
+);
+
+/** Most of the memory is in buffers outside of the heap. */
+const DEFAULT_LIMITS: ClientLimits = { connectionsMax: 16_384, heldBytesMax: Math.max(HELD_BYTES_MAX, 256 * 2 ** 20) };
+const WATCH_MS_PER_TURN = 4;
+const CHECK_MS = 1000;
+/** After so many checks without a quorum, streams that have asked for a leader end. Their clients then use another replica. */
+const CHECKS_WITHOUT_QUORUM = 3;
+const CLOSE_GRACE_MS = 2000;
+const REPORTED_WATCHES_MAX = 1000;
+
+/** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
+export async function startEtcdServer(options: EtcdServerOptions): Promise<ClientServer> {
+  const server = new EtcdServer(options);
+  await server.open(options);
+  return server;
+}
+
+class EtcdServer implements ClientServer {
+  readonly name = "etcd";
+  address = "";
+  readonly #parts: ServerParts;
+  readonly #clients: Clients;
+  readonly #listener: Listener;
+  readonly #guard: SiteGuard;
+  readonly #log: Log;
+  readonly #requests: Counter;
+  readonly #refused: (reason: string, client: string) => void;
+  /** The calls that can last, and whether each has asked for a leader. */
+  readonly #lasting = new Map<Call, boolean>();
+  readonly #stops: (() => void)[] = [];
+  #openCalls = 0;
+  #checksWithoutQuorum = 0;
+  #pumping: NodeJS.Immediate | undefined;
+  #closing: Promise<void> | undefined;
+
+  constructor(options: EtcdServerOptions) {
+    const { access, hosts = [], instruments, listen, log, others = new Map(), replica, tls } = options;
+    const countRefusal = countRefusals(instruments, this.name);
+    this.#refused = (reason, remote) => {
+      countRefusal(reason);
+      log.warn({ server: this.name, reason, remote }, "refused a request");
+    };
+    this.#log = log;
+    this.#clients = new Clients({ ...DEFAULT_LIMITS, ...options.limits }, options.nextClientId, this.#refused);
+    this.#guard = new SiteGuard({ service: this.name, host: listen.host, hosts });
+    this.#listener = new Listener({
+      tls,
+      clients: this.#clients,
+      onGrpc: (request, stream) => this.#serveGrpc(request, stream),
+      onHttp: (request, exchange) => this.#serveHttp(request, exchange),
+    });
+    const scheme = tls === undefined ? "http" : "https";
+    this.#parts = {
+      replica,
+      access,
+      callers: new Callers(replica, access, log),
+      watches: new Watches(
+        (...read) => readStale(replica, ...read),
+        () => (this.#pumping ??= setImmediate(() => this.#pump())),
+      ),
+      counts: new Counts(),
+      urls: new MemberUrls({ replica, service: this.name, scheme, hostName: hosts[0], others }),
+      ...idsOf(replica),
+    };
+    const help = "Calls of etcd clients, by method and status code of gRPC.";
+    this.#requests = instruments.counter("etcd_requests_total", help, ["method", "code"]);
+    this.#addGauges(instruments);
+  }
+
+  get connections(): number {
+    return this.#clients.size;
+  }
+
+  readonly clients: ClientControls = {
+    report: () => {
+      const now = performance.now();
+      const clients = this.#clients.all.map(({ address, connectedAt, id, lastCallAt, lastMethod, user }) => ({
+        ...{ id, address, name: "etcd", user: user ?? null, lastCommand: lastMethod },
+        ...{ connectedMs: Math.round(now - connectedAt), idleMs: Math.round(now - lastCallAt) },
+      }));
+      const base64 = (key: string): string => bytesOfText(key).toString("base64");
+      const watches = [];
+      for (const { lag: lagRevisions, range, sink } of this.#parts.watches.list()) {
+        if (!(sink instanceof ClientStream)) continue;
+        const keys = { key: base64(range.from), end: range.to === undefined ? null : base64(range.to) };
+        const count = watches.push({ client: sink.client.id, user: sink.user || null, ...keys, lagRevisions });
+        if (count === REPORTED_WATCHES_MAX) break;
+      }
+      return { clients, slow: [], watches };
+    },
+    disconnect: (id) => {
+      const client = this.#clients.all.find((each) => each.id === id);
+      client?.close();
+      return client !== undefined;
+    },
+  };
+
+  async open({ listen, progress = 5 }: EtcdServerOptions): Promise<void> {
+    const { replica, urls, watches } = this.#parts;
+    const { address: host, port } = await this.#listener.open(listen, ({ message }) =>
+      this.#log.error({ server: this.name, error: message }, "the etcd server failed"),
+    );
+    this.address = printAddress({ host, port });
+    urls.open({ host: listen.host, port });
+    const timers = [
+      setInterval(() => this.#check(), CHECK_MS).unref(),
+      setInterval(() => watches.reportProgress(), 1000 * progress).unref(),
+    ];
+    this.#stops.push(
+      replica.onCommit(() => watches.changed()),
+      () => timers.forEach(clearInterval),
+      () => urls.close(),
+    );
+  }
+
+  renewCertificate(tls: ServerTls): void {
+    this.#listener.renewCertificate(tls);
+  }
+
+  /** Returns the timer that ends the remaining connections. */
+  dismiss(): NodeJS.Timeout {
+    const clients = this.#clients.all;
+    for (const call of this.#lasting.keys()) call.finish(etcdError("stopped"));
+    this.#listener.dismiss();
+    return setTimeout(() => {
+      for (const client of clients) client.close();
+    }, CLOSE_GRACE_MS).unref();
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    const closed = this.#listener.close();
+    const cut = this.dismiss();
+    const sweep = setInterval(() => {
+      for (const client of this.#clients.all) if (client.calls === 0) client.close();
+    }, 20);
+    await closed;
+    clearTimeout(cut);
+    clearInterval(sweep);
+    clearImmediate(this.#pumping);
+    for (const stop of this.#stops) stop();
+    this.#parts.callers.close();
+  }
+
+  #serveGrpc(request: Request, stream: ServerHttp2Stream): void {
+    const method = request.method === "POST" ? BY_PATH.get(request.path) : undefined;
+    if (method !== undefined) void this.#serve(request, method, new Grpc(stream, method));
+    else refuseStream(stream, new Status("UNIMPLEMENTED", `unknown method ${request.path.slice(0, 200)}`));
+  }
+
+  #serveHttp(request: Request, exchange: HttpExchange): void {
+    const { client, headers, path } = request;
+    // Load balancers check the health under their own names, and the answers contain no data.
+    const probe = request.method === "GET" ? this.#probe(path) : undefined;
+    const refusal = this.#guard.refusal(headers, client.socket.localAddress);
+    const method = BY_GATEWAY_PATH.get(path.replace(/^\/v3beta\//, "/v3/"));
+    if (probe !== undefined) sendJson(exchange, ...probe);
+    else if (refusal !== undefined) {
+      this.#refused(refusal.code, client.address);
+      sendError(exchange, new Status("DENIED", refusal.message));
+    } else if (method === undefined) sendError(exchange, new Status("NOTFOUND", "Not Found"));
+    else if (request.method !== "POST") sendError(exchange, new Status("UNIMPLEMENTED", "Method Not Allowed"));
+    else void this.#serve(request, method, new Gateway(exchange, method));
+  }
+
+  #probe(path: string): [status: number, body: object] | undefined {
+    if (path === "/version")
+      return [200, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION, storage: ETCD_VERSION }];
+    if (path === "/livez") return [200, { health: "true", reason: "" }];
+    if (path !== "/health" && path !== "/readyz") return undefined;
+    const { ready, why } = this.#parts.replica.ready();
+    return [ready ? 200 : 503, { health: String(ready), reason: ready ? "" : why }];
+  }
+
+  async #serve({ client, headers }: Request, method: Method, protocol: Protocol): Promise<void> {
+    const [server, { name }] = [this.#parts, method];
+    const call = new Call(method, client, protocol);
+    const needsLeader = (headers["hasleader"] ?? headers["grpc-metadata-hasleader"]) === "true";
+    const isLasting = method.isStream || name === "Lock" || name === "Campaign";
+    if (isLasting) this.#lasting.set(call, needsLeader);
+    let code = 0;
+    this.#openCalls++;
+    try {
+      if (this.#closing !== undefined) throw etcdError("stopped");
+      if (needsLeader && this.#checksWithoutQuorum >= CHECKS_WITHOUT_QUORUM && !server.replica.ready().ready)
+        throw etcdError("noQuorum");
+      if (name === "Authenticate") call.finish(undefined, await authenticate(server, call));
+      else {
+        const caller = await server.callers.identify(client, headers);
+        call.finish(undefined, await HANDLERS[name]!({ server, call, caller }));
+      }
+    } catch (error) {
+      const status = error instanceof Status ? error : this.#reportDefect(error, name);
+      code = status.code;
+      call.finish(status);
+    }
+    this.#openCalls--;
+    if (isLasting) this.#lasting.delete(call);
+    call.release();
+    this.#requests.inc({ method: name, code: String(code) });
+  }
+
+  #reportDefect(error: unknown, method: string): Status {
+    const facts = { server: this.name, method, error: String(error), stack: (error as Error)?.stack };
+    this.#log.error(facts, "a request failed");
+    return new Status("INTERNAL", "the replica failed to handle this request; see its log for the cause");
+  }
+
+  #pump(): void {
+    const end = performance.now() + WATCH_MS_PER_TURN;
+    let hasWork = true;
+    try {
+      while (hasWork && performance.now() < end) hasWork = this.#parts.watches.step();
+    } catch (error) {
+      // A watch may have lost events. Its client knows its last revision, and continues from there.
+      const { message } = this.#reportDefect(error, "Watch");
+      for (const call of this.#lasting.keys()) call.finish(new Status("UNAVAILABLE", message));
+    }
+    this.#pumping = hasWork ? setImmediate(() => this.#pump()) : undefined;
+  }
+
+  #check(): void {
+    const { replica, watches } = this.#parts;
+    watches.changed();
+    this.#checksWithoutQuorum = replica.ready().ready ? 0 : this.#checksWithoutQuorum + 1;
+    if (this.#checksWithoutQuorum < CHECKS_WITHOUT_QUORUM) return;
+    for (const [call, needsLeader] of this.#lasting) if (needsLeader) call.finish(etcdError("noQuorum"));
+  }
+
+  #addGauges(instruments: Instruments): void {
+    const { replica, watches } = this.#parts;
+    const lags = (): number[] => Array.from(watches.list(), ({ lag }) => lag);
+    const gauges: readonly (readonly [name: string, help: string, read: () => number])[] = [
+      ["calls", "Open calls of etcd clients.", () => this.#openCalls],
+      [
+        "held_bytes",
+        "Memory for the calls, watches and unread responses of etcd clients.",
+        () => this.#clients.heldBytes,
+      ],
+      ["watchers", "Open watches of etcd clients.", () => lags().length],
+      [
+        "watch_lag_revisions",
+        "Revisions by which the slowest etcd watch is behind.",
+        () => lags().reduce((most, lag) => Math.max(most, lag), 0),
+      ],
+      ["revision", "Revision of the etcd keys outside of tenants.", () => statusNumber(replica, 0, "revision")],
+      ["keys", "etcd keys outside of tenants.", () => statusNumber(replica, 0, "keys")],
+      [
+        "history_bytes",
+        "Size of all values and events of the etcd keys outside of tenants.",
+        () => statusNumber(replica, 0, "history-bytes"),
+      ],
+    ];
+    for (const [name, help, read] of gauges) instruments.gauge(`etcd_${name}`, help, (set) => set(read()));
+  }
+}
+
+/** The ids have 48 bits, so they are exact as numbers. The term never decreases, because epochs do not. */
+function idsOf(replica: ServerParts["replica"]): Pick<ServerParts, "header" | "memberId"> {
+  const hash = Buffer.from(replica.genesisHash);
+  const clusterId = hash.readUIntBE(0, 6) || 1;
+  const memberId = (number: number): number => hash.readUInt32BE(6) * 2 ** 16 + (number % (2 ** 16 - 1)) + 1;
+  const header = (revision: number): object => ({
+    clusterId,
+    memberId: memberId(replica.number ?? 0),
+    revision,
+    raftTerm: replica.epoch.epoch + 1,
+  });
+  return { header, memberId };
+}

@@ -1,0 +1,133 @@
+// etcd's JSON gateway: the methods of gRPC as POST requests. A stream is a sequence of JSON objects in both directions.
+import type { Readable, Writable } from "node:stream";
+import protojson from "protobufjs/ext/protojson.js";
+import { REQUEST_BYTES_MAX } from "../module/words.ts";
+import { Collector, type Splitter } from "../wire/frames.ts";
+import type { Method } from "../wire/schema.ts";
+import { CODES, Status } from "../wire/status.ts";
+import type { EncodedList, Protocol } from "./call.ts";
+
+/** A request over HTTP/1.1 or HTTP/2. */
+export interface HttpExchange {
+  readonly input: Readable;
+  readonly output: Writable;
+  /** Writes the headers of a response in JSON. Returns false if the client is gone. */
+  begin(status: number): boolean;
+}
+
+/** Room for the largest request in base64. */
+const OBJECT_BYTES_MAX = 2 * REQUEST_BYTES_MAX;
+
+const HTTP_STATUSES: ReadonlyMap<number, number> = new Map([
+  [CODES.CANCELED, 499],
+  [CODES.INVALID, 400],
+  [CODES.NOTFOUND, 404],
+  [CODES.DENIED, 403],
+  [CODES.EXHAUSTED, 429],
+  [CODES.PRECONDITION, 400],
+  [CODES.OUTOFRANGE, 400],
+  [CODES.UNIMPLEMENTED, 501],
+  [CODES.UNAVAILABLE, 503],
+  [CODES.UNAUTHENTICATED, 401],
+]);
+
+export function sendJson({ begin, input, output }: HttpExchange, status: number, body: object): void {
+  input.resume();
+  if (begin(status)) output.end(JSON.stringify(body));
+}
+
+export const sendError = (exchange: HttpExchange, { code, message }: Status): void =>
+  sendJson(exchange, HTTP_STATUSES.get(code) ?? 500, { code, message });
+
+export class Gateway implements Protocol {
+  readonly format = "json";
+  readonly input: Readable;
+  readonly output: Writable;
+  readonly splitter: Splitter = new ObjectSplitter();
+  readonly #exchange: HttpExchange;
+  readonly #method: Method;
+  #hasBegun = false;
+
+  constructor(exchange: HttpExchange, method: Method) {
+    ({ input: this.input, output: this.output } = this.#exchange = exchange);
+    this.#method = method;
+  }
+
+  decode(bytes: Buffer): readonly [unknown, number] {
+    const { request } = this.#method;
+    const message = protojson.fromJson(request, JSON.parse(bytes.toString()), { ignoreUnknownFields: true });
+    // The handlers then get the same types as from gRPC.
+    const encoded = request.encode(message).finish();
+    return [request.decode(encoded), encoded.length];
+  }
+
+  encodeList(field: string, items: readonly object[]): Uint8Array {
+    const list: unknown = protojson.toJson(this.#method.response, { [field]: items })[field];
+    return Buffer.from(JSON.stringify(list).slice(1, -1));
+  }
+
+  encode(message: object, list: EncodedList | undefined): readonly Uint8Array[] {
+    this.#hasBegun ||= this.#exchange.begin(200);
+    if (!this.#hasBegun) return [];
+    const [before, after] = this.#method.isStream ? ['{"result":', "}\n"] : ["", ""];
+    const json = JSON.stringify(protojson.toJson(this.#method.response, message));
+    if (list === undefined || list.parts.length === 0) return [Buffer.from(before + json + after)];
+    // A response with a list has a header, so a comma belongs between them.
+    const start = Buffer.from(`${before}${json.slice(0, -1)},"${list.field}":[`);
+    const parts = [start, ...list.parts.flatMap((part) => [COMMA, part]).slice(1), Buffer.from(`]}${after}`)];
+    // Clients of streams expect each object in one chunk.
+    return this.#method.isStream ? [Buffer.concat(parts)] : parts;
+  }
+
+  finish(last: Uint8Array | undefined, error: Status | undefined): void {
+    if (error === undefined) {
+      if (this.#hasBegun || this.#exchange.begin(200)) this.output.end(last);
+      return;
+    }
+    const { code, message } = error;
+    const body = this.#method.isStream ? { error: { code, message } } : { code, message };
+    if (this.#hasBegun) this.output.end(`${JSON.stringify(body)}\n`);
+    else sendJson(this.#exchange, HTTP_STATUSES.get(code) ?? 500, body);
+  }
+}
+
+const COMMA = Buffer.from(",");
+const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE] = Buffer.from('"\\{} ');
+
+/** Finds the end of each object by its braces. `JSON.parse` checks the rest. A body without an object counts as `{}`. */
+class ObjectSplitter implements Splitter {
+  readonly #rest = new Collector();
+  #depth = 0;
+  #place: "structure" | "string" | "escape" = "structure";
+  #hasObject = false;
+
+  push(chunk: Buffer): Buffer[] {
+    const objects: Buffer[] = [];
+    let length = this.#rest.bytes.length;
+    this.#rest.add(chunk);
+    for (let at = 0; at < chunk.length; at++) {
+      if (++length > OBJECT_BYTES_MAX) throw new Status("INVALID", "etcdserver: request is too large");
+      if (!this.#endsObject(chunk[at]!)) continue;
+      objects.push(this.#rest.take(length));
+      [length, this.#hasObject] = [0, true];
+    }
+    return objects;
+  }
+
+  end(): Buffer[] {
+    if (this.#depth > 0) throw new Status("INVALID", "the request is malformed: the body ends inside an object");
+    return this.#hasObject ? [] : [Buffer.from("{}")];
+  }
+
+  #endsObject(byte: number): boolean {
+    if (this.#place === "escape") this.#place = "string";
+    else if (this.#place === "string")
+      this.#place = byte === BACKSLASH ? "escape" : byte === QUOTE ? "structure" : "string";
+    else if (byte === OPEN) this.#depth++;
+    else if (this.#depth === 0 && byte > SPACE!)
+      throw new Status("INVALID", "the request is malformed: send an object of JSON");
+    else if (byte === QUOTE) this.#place = "string";
+    else if (byte === CLOSE) return --this.#depth === 0;
+    return false;
+  }
+}

@@ -1,0 +1,77 @@
+// gRPC over one stream of HTTP/2.
+import { constants, type ServerHttp2Stream } from "node:http2";
+import { utf8 } from "@quorate/machine";
+import { REQUEST_BYTES_MAX } from "../module/words.ts";
+import { FrameSplitter, frameHead } from "../wire/frames.ts";
+import type { Method } from "../wire/schema.ts";
+import type { Status } from "../wire/status.ts";
+import type { EncodedList, Protocol } from "./call.ts";
+
+/** As in etcd, a message may be somewhat larger than a request, and then gets the error that clients know. */
+const MESSAGE_BYTES_MAX = REQUEST_BYTES_MAX + 512 * 1024;
+
+const HEADERS = { ":status": 200, "content-type": "application/grpc" };
+const WITH_TRAILERS = { waitForTrailers: true, sendDate: false };
+const OK = { "grpc-status": "0" };
+
+const trailersOf = ({ code, message }: Status) => ({
+  "grpc-status": String(code),
+  "grpc-message": utf8(message).replace(/[^ -$&-~]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`),
+});
+
+const isGone = ({ closed, destroyed }: ServerHttp2Stream): boolean => closed || destroyed;
+
+/** Answers a stream that has no response yet. */
+export function refuseStream(stream: ServerHttp2Stream, error: Status): void {
+  if (isGone(stream)) return;
+  stream.respond({ ...HEADERS, ...trailersOf(error) }, { endStream: true });
+  stream.close(constants.NGHTTP2_NO_ERROR);
+}
+
+export class Grpc implements Protocol {
+  readonly format = "grpc";
+  readonly input: ServerHttp2Stream;
+  readonly output: ServerHttp2Stream;
+  readonly splitter: FrameSplitter = new FrameSplitter(MESSAGE_BYTES_MAX);
+  readonly #method: Method;
+
+  constructor(stream: ServerHttp2Stream, method: Method) {
+    this.input = this.output = stream;
+    this.#method = method;
+  }
+
+  decode(bytes: Buffer): readonly [unknown, number] {
+    return [this.#method.request.decode(bytes), bytes.length];
+  }
+
+  /** Two messages in a row are one message with the items of both. */
+  encodeList(field: string, items: readonly object[]): Uint8Array {
+    return this.#method.response.encode({ [field]: items }).finish();
+  }
+
+  encode(message: object, list: EncodedList | undefined): readonly Uint8Array[] {
+    const stream = this.output;
+    if (isGone(stream)) return [];
+    if (!stream.headersSent) stream.respond(HEADERS, WITH_TRAILERS);
+    const [start, parts] = [this.#method.response.encode(message).finish(), list?.parts ?? []];
+    const length = parts.reduce((sum, part) => sum + part.length, start.length);
+    return [Buffer.concat([frameHead(length), start]), ...parts];
+  }
+
+  finish(last: Uint8Array | undefined, error: Status | undefined): void {
+    const stream = this.output;
+    if (isGone(stream)) return;
+    if (!stream.headersSent && error !== undefined) {
+      refuseStream(stream, error);
+      return;
+    }
+    if (!stream.headersSent) stream.respond(HEADERS, WITH_TRAILERS);
+    stream.once("wantTrailers", () => {
+      if (isGone(stream)) return;
+      stream.sendTrailers(error === undefined ? OK : trailersOf(error));
+      // Otherwise the stream stays open until the client ends its requests.
+      if (!stream.readableEnded) setImmediate(() => stream.close(constants.NGHTTP2_NO_ERROR));
+    });
+    stream.end(last);
+  }
+}

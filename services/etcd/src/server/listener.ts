@@ -1,0 +1,149 @@
+// Accepts HTTP/2 and HTTP/1.1 on one port, as etcd does. With TLS, the handshake can choose; otherwise the first bytes do.
+import { createServer as createHttp1Server, type IncomingHttpHeaders } from "node:http";
+import { createServer as createHttp2Server, type Http2Session, type ServerHttp2Stream } from "node:http2";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer as createTlsServer, type TLSSocket } from "node:tls";
+import {
+  type Listen,
+  listenAt,
+  readClientCertificates,
+  type ServerTls,
+  showCertificate,
+  tlsOptions,
+} from "@quorate/server";
+import type { Client, Clients } from "./clients.ts";
+import type { HttpExchange } from "./gateway.ts";
+
+export interface Request {
+  readonly client: Client;
+  readonly method: string;
+  /** Without the query. */
+  readonly path: string;
+  readonly headers: IncomingHttpHeaders;
+}
+
+export interface ListenerOptions {
+  readonly tls: ServerTls | undefined;
+  readonly clients: Clients;
+  onGrpc(request: Request, stream: ServerHttp2Stream): void;
+  onHttp(request: Request, exchange: HttpExchange): void;
+}
+
+const PREFACE = "PRI ";
+const ALPN = { ALPNProtocols: ["h2", "http/1.1"] };
+const HANDSHAKE_MS = 10_000;
+const KEEP_ALIVE_MS = 30_000;
+const HEADERS_BYTES_MAX = 16 * 1024;
+const JSON_TYPE = "application/json";
+
+const HTTP2_OPTIONS = {
+  // One connection of Go's client can carry thousands of watches. The limit of memory for all clients bounds them.
+  settings: { maxConcurrentStreams: 32_768, maxHeaderListSize: HEADERS_BYTES_MAX },
+  // In megabytes. It includes unsent responses, and Node.js would refuse other calls of the client beside a large one.
+  maxSessionMemory: 1024,
+  maxHeaderListPairs: 64,
+};
+const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
+
+const ignore = (): void => {};
+const pathOf = (target: string): string => target.split("?", 1)[0]!;
+
+export class Listener {
+  readonly #options: ListenerOptions;
+  readonly #server: Server;
+  readonly #http1 = createHttp1Server({ maxHeaderSize: HEADERS_BYTES_MAX, keepAliveTimeout: 0 });
+  readonly #http2 = createHttp2Server(HTTP2_OPTIONS);
+  readonly #sessions = new Set<Http2Session>();
+  /** The client of the socket that `#http2` is taking. */
+  #entering: Client | undefined;
+
+  constructor(options: ListenerOptions) {
+    const { clients, tls } = (this.#options = options);
+    const sockets = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
+    const server = (this.#server =
+      tls === undefined
+        ? createServer(sockets)
+        : createTlsServer({ ...sockets, ...ALPN, handshakeTimeout: HANDSHAKE_MS, ...tlsOptions(tls) }));
+    readClientCertificates(server);
+    server.prependListener("connection", (socket: Socket) => clients.add(socket.on("error", ignore)));
+    server.on(tls === undefined ? "connection" : "secureConnection", (socket: Socket) => this.#accept(socket));
+    this.#http2.on("session", (session) => this.#serveHttp2(session, this.#entering!));
+    this.#http1.on("request", (input, output) => {
+      const client = clients.of(input.socket);
+      // Node.js reads further requests of the connection without a limit, and holds their responses.
+      if (client === undefined || output.socket === null) return void input.socket.destroy();
+      const begin = (status: number): boolean => !output.writeHead(status, { "Content-Type": JSON_TYPE }).destroyed;
+      const request = { client, method: input.method ?? "", path: pathOf(input.url ?? ""), headers: input.headers };
+      options.onHttp(request, { input: input.on("error", ignore), output: output.on("error", ignore), begin });
+    });
+  }
+
+  /** Resolves with the port. */
+  async open(listen: Listen, onError: (error: Error) => void): Promise<AddressInfo> {
+    await listenAt(listen, this.#server, "etcd");
+    return this.#server.on("error", onError).address() as AddressInfo;
+  }
+
+  renewCertificate(tls: ServerTls): void {
+    showCertificate(this.#server, {}, tls);
+  }
+
+  /** Tells the clients of HTTP/2 to begin their next calls elsewhere. */
+  dismiss(): void {
+    for (const session of this.#sessions) session.close();
+  }
+
+  /** Resolves when the last connection has ended. */
+  close(): Promise<void> {
+    return new Promise((resolve) => this.#server.close(() => resolve()));
+  }
+
+  #accept(socket: Socket): void {
+    const client = this.#options.clients.of(socket);
+    if (client !== undefined) client.socket = socket.on("error", ignore);
+    if (client === undefined || socket.destroyed) socket.destroy();
+    else if ((socket as TLSSocket).alpnProtocol === "h2") this.#enterHttp2(client);
+    else this.#chooseByFirstBytes(client);
+  }
+
+  #chooseByFirstBytes(client: Client): void {
+    const { socket } = client;
+    const timer = setTimeout(() => socket.destroy(), HANDSHAKE_MS);
+    const choose = (): void => {
+      const start: Buffer | null = socket.read(PREFACE.length);
+      if (start === null) return;
+      clearTimeout(timer);
+      socket.off("readable", choose).unshift(start);
+      if (start.length < PREFACE.length) socket.destroy();
+      else if (start.toString("latin1") === PREFACE) this.#enterHttp2(client);
+      else this.#http1.emit("connection", socket);
+    };
+    socket.on("readable", choose).once("close", () => clearTimeout(timer));
+  }
+
+  #enterHttp2(client: Client): void {
+    this.#entering = client;
+    this.#http2.emit("connection", client.socket);
+    this.#entering = undefined;
+  }
+
+  #serveHttp2(session: Http2Session, client: Client): void {
+    const { onGrpc, onHttp } = this.#options;
+    this.#sessions.add(session);
+    session.once("close", () => this.#sessions.delete(session));
+    session.on("error", ignore);
+    session.once("remoteSettings", () => session.destroyed || session.setLocalWindowSize(CONNECTION_WINDOW_BYTES));
+    session.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+      stream.on("error", ignore);
+      const request = { client, method: String(headers[":method"]), path: pathOf(String(headers[":path"])), headers };
+      if (headers["content-type"]?.startsWith("application/grpc") === true) return onGrpc(request, stream);
+      const begin = (status: number): boolean => {
+        if (stream.closed || stream.destroyed) return false;
+        stream.respond({ ":status": status, "content-type": JSON_TYPE });
+        return true;
+      };
+      const host = String(headers[":authority"] ?? headers.host);
+      onHttp({ ...request, headers: { ...headers, host } }, { input: stream, output: stream, begin });
+    });
+  }
+}

@@ -1,0 +1,167 @@
+// The Lock and Election services. They use the keys that the package `concurrency` of etcd's Go client uses, so both exclude each
+// other: each contender puts `NAME/LEASE`, and the key that was created first holds the lock or leads.
+import { afterPrefix, type ByteString, type Reply } from "@quorate/machine";
+import { type KeyRange, rangeOf } from "../module/key-range.ts";
+import { NO_LEASE } from "../module/store.ts";
+import { itemsIn, type KeyValue, keyValueIn, numberIn, textIn } from "../replies.ts";
+import { openingWords, type WatchEvent } from "../watch/watches.ts";
+import { bytesOfText, type Int64, textOfBytes } from "../wire/messages.ts";
+import { etcdError, Status, statusOf } from "../wire/status.ts";
+import type { Word } from "./callers.ts";
+import { type Context, type Handler, messageOf, withRequest } from "./handler.ts";
+import { keepSignedIn } from "./watch.ts";
+
+interface Contender {
+  readonly name: Uint8Array;
+  readonly lease: Int64;
+  readonly value: Uint8Array;
+}
+
+interface Proclamation {
+  readonly leader: { readonly key: Uint8Array; readonly rev: Int64; readonly lease: Int64 } | null;
+  readonly value: Uint8Array;
+}
+
+/** For a contender without a lease, as in etcd. */
+const DEFAULT_TTL = 60;
+
+function contendersOf(name: Uint8Array): KeyRange & { readonly to: ByteString } {
+  const from = `${textOfBytes(name)}/`;
+  return { from, to: afterPrefix(from)! };
+}
+
+const clause = (keyword: string, ...words: readonly Word[]): Word[] => [keyword, words.length, ...words];
+
+function firstIn(reply: Reply | undefined): { readonly revision: number; readonly found: KeyValue | undefined } {
+  const [revision, , , keyValues] = itemsIn(reply);
+  return { revision: numberIn(revision), found: keyValueIn(itemsIn(keyValues)[0]) };
+}
+
+async function findFirst({ caller }: Context, name: Uint8Array, ...order: readonly Word[]) {
+  const { from, to } = contendersOf(name);
+  return firstIn(await caller.run(["ETCD.RANGE", from, "END", to, "LIMIT", 1, "SORT", "CREATE", ...order]));
+}
+
+/** The events of the next revisions from `start` on that have some; undefined if the history no longer has them. */
+async function nextEvents(context: Context, range: KeyRange, start: number): Promise<WatchEvent[] | undefined> {
+  const { call, caller, server } = context;
+  const opening = await caller.run(openingWords(range), "stale");
+  const events: WatchEvent[] = [];
+  let close = (): void => {};
+  const arrived = new Promise<WatchEvent[] | undefined>((resolve, reject) => {
+    const stream = server.watches.open<readonly WatchEvent[]>({
+      ...{ user: caller.user, tenant: caller.tenant, format: "events", isCongested: false },
+      encode: (page) => page,
+      add: (page) => events.push(...page),
+      send() {
+        if (events.length === 0) return;
+        resolve(events.splice(0));
+        stream.close();
+      },
+      discard: () => events.splice(0),
+      progress() {},
+      ended: (_, reason) => ("error" in reason ? reject(statusOf(reason.error)) : resolve(undefined)),
+    });
+    close = stream.close;
+    stream.add("0", { range, start }, opening);
+  });
+  return await call.unlessOver(arrived).finally(() => close());
+}
+
+/** Resolves when the contender is first. A contender that does not get there removes its key. */
+async function contend({ lease: given, name, value }: Contender, context: Context, setsValue: boolean) {
+  const { call, caller } = context;
+  keepSignedIn(context);
+  const granted = given.toString() === NO_LEASE ? itemsIn(await caller.run(["ETCD.GRANT", DEFAULT_TTL]))[1] : undefined;
+  const lease = granted === undefined ? given.toString() : textIn(granted);
+  const key = contendersOf(name).from + BigInt(lease).toString(16);
+  const put = ["PUT", key, setsValue ? value : "", "LEASE", lease];
+  const isNew = clause("IF", key, "CREATE", "=", 0);
+  const words = ["ETCD.TXN", ...isNew, ...clause("THEN", ...put), ...clause("ELSE", "RANGE", key)];
+  const [revision, , replies] = itemsIn(await caller.run(words));
+  const before = firstIn(itemsIn(replies)[0]).found;
+  const created = before?.createRevision ?? numberIn(revision);
+  const isOwn = clause("IF", key, "CREATE", "=", created);
+  try {
+    if (setsValue && before !== undefined && before.value !== textOfBytes(value))
+      await caller.run(["ETCD.TXN", ...isOwn, ...clause("THEN", ...put)]);
+    for (;;) {
+      const { found, revision: at } = await findFirst(context, name, "DESCEND", "MAXCREATE", created - 1, "KEYSONLY");
+      if (found === undefined) break;
+      await nextEvents(context, rangeOf(found.key), at + 1);
+    }
+    const own = firstIn(await caller.run(["ETCD.RANGE", key, "KEYSONLY"]));
+    if (own.found?.createRevision !== created) throw new Status("UNKNOWN", "mutex: session is expired");
+    if (call.isOver) throw etcdError("canceled");
+    return { key: bytesOfText(key), lease, created, revision: own.revision };
+  } catch (error) {
+    // The key of an earlier call stays, because that call may hold the lock.
+    if (before === undefined)
+      await caller.run(["ETCD.TXN", ...isOwn, ...clause("THEN", "DELETE", key)]).catch(() => {});
+    throw error;
+  }
+}
+
+/** Runs the operation if the key is still that of the leader. */
+async function asLeader({ leader }: Proclamation, { caller }: Context, operation: (key: Uint8Array) => Word[]) {
+  if (leader === null) throw new Status("UNKNOWN", '"leader" field must be provided');
+  const isOwn = clause("IF", leader.key, "CREATE", "=", leader.rev.toString());
+  const [revision, holds] = itemsIn(
+    await caller.run(["ETCD.TXN", ...isOwn, ...clause("THEN", ...operation(leader.key))]),
+  );
+  return { revision: numberIn(revision), isLeader: numberIn(holds) === 1 };
+}
+
+/** Sends each leader, and each value that it proclaims. */
+async function observe({ name }: Contender, context: Context): Promise<never> {
+  const { call, server } = context;
+  const send = async (revision: number, leader: KeyValue): Promise<void> => {
+    call.send({ header: server.header(revision), kv: messageOf(leader) });
+    await call.drained();
+  };
+  keepSignedIn(context);
+  for (;;) {
+    const { found, revision } = await findFirst(context, name, "ASCEND");
+    if (found !== undefined) await send(revision, found);
+    let [leader, next] = [found, revision + 1];
+    for (let hasEnded = false; !hasEnded; ) {
+      const events = await nextEvents(context, leader === undefined ? contendersOf(name) : rangeOf(leader.key), next);
+      hasEnded = events === undefined;
+      for (const { after } of events ?? []) {
+        next = after.modRevision + 1;
+        if (hasEnded || after.key !== (leader ??= after).key) continue;
+        hasEnded = after.version === 0;
+        if (!hasEnded) await send(after.modRevision, after);
+      }
+    }
+  }
+}
+
+export const LOCKS: Readonly<Record<string, Handler>> = {
+  Lock: withRequest(async (request: Contender, context) => {
+    const { key, revision } = await contend(request, context, false);
+    return { header: context.server.header(revision), key };
+  }),
+  Unlock: withRequest(async ({ key }: { readonly key: Uint8Array }, { caller, server }) => ({
+    header: server.header(numberIn(itemsIn(await caller.run(["ETCD.DELETE", key]))[0])),
+  })),
+  Campaign: withRequest(async (request: Contender, context) => {
+    const { created, key, lease, revision } = await contend(request, context, true);
+    return { header: context.server.header(revision), leader: { name: request.name, key, rev: created, lease } };
+  }),
+  Proclaim: withRequest(async (request: Proclamation, context) => {
+    const put = (key: Uint8Array): Word[] => ["PUT", key, request.value, "LEASE", request.leader!.lease.toString()];
+    const { isLeader, revision } = await asLeader(request, context, put);
+    if (!isLeader) throw new Status("UNKNOWN", "election: not leader");
+    return { header: context.server.header(revision) };
+  }),
+  Resign: withRequest(async (request: Proclamation, context) => ({
+    header: context.server.header((await asLeader(request, context, (key) => ["DELETE", key])).revision),
+  })),
+  Leader: withRequest(async ({ name }: Contender, context) => {
+    const { found, revision } = await findFirst(context, name, "ASCEND");
+    if (found === undefined) throw new Status("UNKNOWN", "election: no leader");
+    return { header: context.server.header(revision), kv: messageOf(found) };
+  }),
+  Observe: withRequest(observe),
+};

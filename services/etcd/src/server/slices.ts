@@ -1,0 +1,106 @@
+// Reads a range in the order of its keys, in slices of one revision. The replica does other work between two slices.
+import { setImmediate } from "node:timers/promises";
+import type { ByteString, Reply } from "@quorate/machine";
+import { errors } from "../module/errors.ts";
+import { shortBound } from "../module/words.ts";
+import { itemsIn, numberIn, textIn } from "../replies.ts";
+import { numberOf, type RangeMessage, textOfBytes } from "../wire/messages.ts";
+import { etcdError, statusOf } from "../wire/status.ts";
+import type { Consistency, Word } from "./callers.ts";
+import type { Context } from "./handler.ts";
+
+export type SlicedRange = Pick<
+  RangeMessage,
+  "countOnly" | "key" | "keysOnly" | "limit" | "rangeEnd" | "revision" | "serializable"
+>;
+
+export interface RangeSummary {
+  /** The revision of the store when the read began. */
+  readonly revision: number;
+  readonly count: number;
+  readonly more: boolean;
+}
+
+interface Slice {
+  readonly revision: number;
+  readonly count: number;
+  readonly keyValues: Reply;
+  readonly next: ByteString | undefined;
+}
+
+/** Gives `take` the keys of each slice that has some, as a reply. */
+export async function readInSlices(
+  request: SlicedRange,
+  context: Context,
+  take: (keyValues: Reply, isLast: boolean) => Promise<void> | void,
+): Promise<RangeSummary> {
+  const { countOnly, key, keysOnly, rangeEnd, serializable } = request;
+  const [limit, wanted] = [numberOf(request.limit), numberOf(request.revision)];
+  let left = countOnly ? 0 : limit > 0 ? Math.min(limit, Number.MAX_SAFE_INTEGER) : Infinity;
+  const read = (from: Word, revision: Word, consistency: Consistency): Promise<Slice> => {
+    const options = left === 0 ? ["COUNTONLY"] : left === Infinity ? [] : ["LIMIT", left];
+    if (keysOnly) options.push("KEYSONLY");
+    return readSlice(context, [from, "END", rangeEnd, "REVISION", revision, ...options], consistency);
+  };
+  let slice = await read(key, request.revision.toString(), serializable ? "stale" : "linearizable");
+  const { revision } = slice;
+  const at = wanted > 0 ? wanted : revision;
+  let count = 0;
+  for (;;) {
+    const taken = itemsIn(slice.keyValues).length;
+    count += slice.count;
+    left -= taken;
+    if (taken > 0) await take(slice.keyValues, left === 0 || slice.next === undefined);
+    if (slice.next === undefined) break;
+    if (left === 0) {
+      count += await countRest(context, slice.next, shortBound(textOfBytes(rangeEnd)), at);
+      break;
+    }
+    await nextTurn(context);
+    slice = await read(slice.next, at, "stale");
+  }
+  return { revision, count, more: !countOnly && limit > 0 && count > limit };
+}
+
+export const isCompacted = (error: unknown): boolean =>
+  (error as Error).message === statusOf(errors.compacted().reply).message;
+
+async function readSlice({ caller }: Context, words: readonly Word[], consistency: Consistency): Promise<Slice> {
+  const [revision, count, , keyValues, next] = itemsIn(
+    await caller.run(["ETCD.RANGE", ...words, "SLICE"], consistency),
+  );
+  return {
+    revision: numberIn(revision),
+    count: numberIn(count),
+    keyValues: keyValues!,
+    next: textIn(next) || undefined,
+  };
+}
+
+async function nextTurn({ call }: Context): Promise<void> {
+  await setImmediate();
+  if (call.isOver) throw etcdError("canceled");
+}
+
+/** After the first page of a list, only the keys between two pages need counting. */
+async function countRest(context: Context, from: ByteString, end: ByteString, revision: number): Promise<number> {
+  const { caller, server } = context;
+  const name = JSON.stringify([caller.tenant, caller.user, revision, end]);
+  const known = server.counts.get(name);
+  const between = known === undefined || known.from > from ? undefined : countKeys(context, known.from, from, revision);
+  // The user may have lost the permission for the earlier keys.
+  const rest = await between?.then((count) => known!.count - count).catch(() => undefined);
+  const count = rest ?? (await countKeys(context, from, end, revision));
+  server.counts.set(name, { from, count });
+  return count;
+}
+
+async function countKeys(context: Context, from: ByteString, end: ByteString, revision: number): Promise<number> {
+  let count = 0;
+  for (let next: ByteString | undefined = from; next !== undefined && next !== end; ) {
+    await nextTurn(context);
+    const slice: Slice = await readSlice(context, [next, "END", end, "REVISION", revision, "COUNTONLY"], "stale");
+    [count, next] = [count + slice.count, slice.next];
+  }
+  return count;
+}

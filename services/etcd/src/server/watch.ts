@@ -1,0 +1,164 @@
+// The Watch service: one stream of requests and responses for any number of watches.
+import { CommandError } from "@quorate/machine";
+import { isEmpty, rangeOf, UNBOUNDED } from "../module/key-range.ts";
+import { shortBound } from "../module/words.ts";
+import { itemsIn, numberIn } from "../replies.ts";
+import { openingWords, type Sink, type WatchEvent, type WatchStream } from "../watch/watches.ts";
+import { numberOf, textOfBytes, type WatchCreateMessage, type WatchMessage } from "../wire/messages.ts";
+import { CODES, etcdError, Status, statusOf } from "../wire/status.ts";
+import type { Client } from "./clients.ts";
+import { type Context, messageOf } from "./handler.ts";
+
+/** The id in responses that concern no single watch. */
+const NO_WATCH = -1;
+const [NOPUT, NODELETE] = [0, 1];
+const DELETE = 1;
+/** Memory of a watch besides its keys. */
+const WATCH_BYTES = 1024;
+
+/** Go's clients compare the reason with the text of an error of gRPC. */
+const REASONS: ReadonlyMap<number, string> = new Map([
+  [CODES.DENIED, "PermissionDenied"],
+  [CODES.UNAUTHENTICATED, "Unauthenticated"],
+]);
+const reasonOf = ({ code, message }: Status): string =>
+  REASONS.has(code) ? `rpc error: code = ${REASONS.get(code)} desc = ${message}` : message;
+
+export async function watch(context: Context): Promise<never> {
+  const { call } = context;
+  const stream = new ClientStream(context);
+  for (let request = await call.next<WatchMessage>(); request !== undefined; request = await call.next<WatchMessage>())
+    await stream.handle(request);
+  // The watches outlast the requests, as those of the gateway must.
+  return await call.unlessOver(new Promise<never>(() => {}));
+}
+
+/** Counts a call that waits as a connection of its tenant, and ends it when its user loses a secret or a permission. */
+export function keepSignedIn({ call, caller, server: { access } }: Context): void {
+  try {
+    call.onOver(access.connect(caller.user));
+  } catch (error) {
+    throw error instanceof CommandError ? statusOf(error.reply) : error;
+  }
+  // With this code, clients sign in again and continue.
+  const revoked = (): void => call.finish(new Status("UNAVAILABLE", "the user was removed or changed; sign in again"));
+  call.onOver(access.onRevoked(caller.user, revoked));
+}
+
+export class ClientStream implements Sink<Uint8Array> {
+  readonly user: string;
+  readonly tenant: number;
+  readonly format: string;
+  readonly client: Client;
+  readonly #context: Context;
+  readonly #stream: WatchStream;
+  /** By the id of a watch. */
+  readonly #open = new Map<string, { readonly bytes: number; readonly takesFragments: boolean }>();
+  #pages: Uint8Array[] = [];
+  #nextId = 0;
+  /** The highest revision that a response has named. */
+  #revision = 0;
+
+  constructor(context: Context) {
+    const { call, caller, server } = (this.#context = context);
+    ({ user: this.user, tenant: this.tenant } = caller);
+    ({ format: this.format, client: this.client } = call);
+    keepSignedIn(context);
+    const stream = (this.#stream = server.watches.open(this));
+    call.onOver(stream.close);
+    call.onDrained(stream.resume);
+  }
+
+  get isCongested(): boolean {
+    return this.#context.call.isCongested;
+  }
+
+  async handle({ cancelRequest, createRequest, progressRequest }: WatchMessage): Promise<void> {
+    if (createRequest !== null) await this.#create(createRequest);
+    else if (progressRequest !== null) this.#stream.requestProgress();
+    else if (cancelRequest !== null) {
+      const id = cancelRequest.watchId.toString();
+      if (this.#stream.remove(id)) this.#cancel(id, this.#revision, {});
+    }
+  }
+
+  encode(events: readonly WatchEvent[]): Uint8Array {
+    const messages = events.map(({ after, before }) => ({
+      type: after.version === 0 ? DELETE : 0,
+      kv: messageOf(after),
+      prevKv: before && messageOf(before),
+    }));
+    return this.#context.call.encodeList("events", messages);
+  }
+
+  add(page: Uint8Array): void {
+    this.#pages.push(page);
+    this.#context.call.hold(page.length);
+  }
+
+  /** Go's client forgets the fragments that it has if any other response comes between them. So they are sent together. */
+  send(id: string, revision: number): void {
+    const pages = this.#pages;
+    if (pages.length === 0) return;
+    this.discard();
+    const groups = this.#open.get(id)?.takesFragments === true ? pages.map((page) => [page]) : [pages];
+    for (const parts of groups) this.#respond(revision, { watchId: id, fragment: parts !== groups.at(-1) }, parts);
+  }
+
+  discard(): void {
+    for (const page of this.#pages) this.#context.call.hold(-page.length);
+    this.#pages = [];
+  }
+
+  progress(id: string | undefined, revision: number): void {
+    this.#respond(revision, { watchId: id ?? NO_WATCH });
+  }
+
+  ended(id: string, reason: { readonly compacted: number } | { readonly error: string }): void {
+    if ("compacted" in reason) this.#cancel(id, 0, { compactRevision: reason.compacted });
+    else this.#cancel(id, this.#revision, { cancelReason: reasonOf(statusOf(reason.error)) });
+  }
+
+  async #create(request: WatchCreateMessage): Promise<void> {
+    const { call, caller } = this.#context;
+    const key = shortBound(textOfBytes(request.key)) || UNBOUNDED;
+    const [range, start] = [rangeOf(key, shortBound(textOfBytes(request.rangeEnd))), numberOf(request.startRevision)];
+    const refuse = (revision: number, cancelReason: string): void =>
+      this.#respond(revision, { watchId: NO_WATCH, created: true, canceled: true, cancelReason });
+    const opening = await caller.run(openingWords(range)).catch((error: Status) => {
+      if (error.code !== CODES.DENIED) throw error;
+      refuse(this.#revision, reasonOf(etcdError("denied")));
+    });
+    if (opening === undefined) return;
+    const [revision, wanted] = [numberIn(itemsIn(opening)[0]), request.watchId.toString()];
+    if (start < 0) return refuse(revision, "etcdserver: mvcc: required revision has been compacted");
+    if (isEmpty(range)) return refuse(revision, "mvcc: watcher range is empty");
+    if (wanted !== "0" && this.#stream.has(wanted))
+      return refuse(revision, "mvcc: duplicate watch ID provided on the WatchStream");
+    const id = wanted === "0" ? this.#newId() : wanted;
+    const bytes = WATCH_BYTES + 2 * (key.length + (range.to?.length ?? 0));
+    this.#open.set(id, { bytes, takesFragments: request.fragment });
+    call.hold(bytes);
+    this.#respond(revision, { watchId: id, created: true });
+    const { filters, prevKv: wantsPrevious, progressNotify: wantsProgress } = request;
+    const omitted = { omitsPuts: filters.includes(NOPUT), omitsDeletions: filters.includes(NODELETE) };
+    this.#stream.add(id, { range, start, wantsPrevious, wantsProgress, ...omitted }, opening);
+  }
+
+  #newId(): string {
+    while (this.#stream.has(String(this.#nextId))) this.#nextId++;
+    return String(this.#nextId++);
+  }
+
+  #cancel(id: string, revision: number, fields: object): void {
+    this.#context.call.hold(-(this.#open.get(id)?.bytes ?? 0));
+    this.#open.delete(id);
+    this.#respond(revision, { watchId: id, canceled: true, ...fields });
+  }
+
+  #respond(revision: number, fields: object, parts?: readonly Uint8Array[]): void {
+    const { call, server } = this.#context;
+    this.#revision = Math.max(this.#revision, revision);
+    call.send({ header: server.header(revision), ...fields }, parts && { field: "events", parts });
+  }
+}
