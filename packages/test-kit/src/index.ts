@@ -1,6 +1,6 @@
 // Helpers without a dependency on the packages under test. Clusters are in `./cluster` and `./process-cluster`.
 
-export { atEnd, endScope } from "./clean-up.ts";
+export { atEnd, beginScope, endScope } from "./clean-up.ts";
 export { WITH_LARGE_PROGRAMS } from "./large-programs.ts";
 export { freeOffset, freePorts, isFree } from "./ports.ts";
 export { endProcess, type ProcessOptions, startProcess } from "./process.ts";

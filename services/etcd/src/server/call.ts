@@ -68,6 +68,8 @@ export class Call {
       this.#hasAllInput = true;
       this.#receive(0, () => splitter.end());
     });
+    // A stream that the client resets without an error would stay open until its input is read, and its output is written.
+    input.on("aborted", () => output.destroy());
     output.on("close", () => {
       this.#stop();
       this.release();

@@ -1,0 +1,50 @@
+// Keys that come from a backup, or from another etcd.
+import { fastDigester, MemoryStore, restoreAsNew } from "@quorate/machine";
+import { clusterOf } from "@quorate/test-kit/driver";
+import { expect, it } from "vitest";
+import { EtcdDriver } from "./driver.ts";
+
+function restored(from: EtcdDriver, id: string): EtcdDriver {
+  const store = new MemoryStore();
+  restoreAsNew(store, fastDigester, from.snapshot().pieces);
+  return new EtcdDriver({ store, cluster: { ...clusterOf(1), id }, time: from.time + 3_600_000 });
+}
+
+it("a restore raises the revision before any write, compacts the old ones, and gives leases their time again", () => {
+  const old = new EtcdDriver({ cluster: clusterOf(1) });
+  old.must("", "ETCD.GRANT 10 ID 7", "ETCD.PUT a 1 LEASE 7", "ETCD.PUT b 1", "ETCD.PUT b 2");
+  const driver = restored(old, "c2");
+  expect([driver.status("revision"), driver.status("compacted")]).toEqual([1_000_000_004, 1_000_000_004]);
+  expect(() => driver.keys("b", "REVISION", 4)).toThrow(/compacted/);
+  driver.must("", "ETCD.PUT c 1");
+  driver.passDeadlines(9000);
+  expect(driver.keys().map(({ modRevision }) => modRevision)).toEqual([2, 4, 1_000_000_005]);
+  expect(driver.recordsOf("etcd.history")).toHaveLength(4);
+  expect(restored(driver, "c3").status("revision")).toBe(2_000_000_005);
+});
+
+it("an import refuses the reads of a part and all writes, and its leases do not end before it does", () => {
+  const driver = new EtcdDriver();
+  driver.must("", "ETCD.IMPORT BEGIN 50", "ETCD.IMPORT KEYS 1 a x 3 9 2 7");
+  expect(driver.cli("ETCD.RANGE a")).toMatch(/^\(error\) UNAVAILABLE/);
+  driver.must("", "ETCD.IMPORT EVENTS 1 b y 51 51 1 0 c y 51 51 1 0", 'ETCD.IMPORT EVENTS 1 b "" 0 52 0 0');
+  expect(driver.cli("ETCD.PUT d 1")).toMatch(/^\(error\) UNAVAILABLE/);
+  driver.passDeadlines(60_000);
+  driver.must("", "ETCD.IMPORT LEASES 1 7 30 4", "ETCD.IMPORT END 1");
+  expect(driver.keys("a", "END", "z", "REVISION", 51).map(({ key }) => key)).toEqual(["a", "b", "c"]);
+  expect(driver.keys("a")).toEqual([
+    { key: "a", value: "x", createRevision: 3, modRevision: 9, version: 2, lease: "7" },
+  ]);
+  driver.passDeadlines(4000);
+  expect([driver.names, driver.status("revision")]).toEqual([["c"], 53]);
+});
+
+it("a new import discards an unfinished one and refuses its late steps, but never replaces keys that serve", () => {
+  const driver = new EtcdDriver();
+  driver.must("", "ETCD.IMPORT BEGIN 50", "ETCD.IMPORT KEYS 1 a x 3 9 2 7", "ETCD.IMPORT BEGIN 20");
+  expect(driver.cli("ETCD.IMPORT KEYS 1 b x 3 9 2 0")).toMatch(/^\(error\) PRECONDITION this import has ended/);
+  driver.must("", "ETCD.IMPORT KEYS 2 c x 3 9 2 0", "ETCD.IMPORT END 2");
+  driver.passDeadlines(60_000);
+  expect([driver.names, driver.recordsOf("etcd", "etcd.history").length, driver.miscounted()]).toEqual([["c"], 3, []]);
+  expect(driver.cli("ETCD.IMPORT BEGIN 90")).toMatch(/^\(error\) PRECONDITION the store has keys/);
+});

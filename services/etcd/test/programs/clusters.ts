@@ -1,0 +1,57 @@
+// Three members that speak etcd's API: replicas of Quorate, or etcd itself as the control. They end with the scope of the test kit.
+import { join } from "node:path";
+import { endProcess, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { EtcdClient } from "../../src/wire/client.ts";
+import { etcd } from "./tools.ts";
+
+export interface Members {
+  readonly urls: readonly string[];
+  readonly pids: readonly number[];
+  kill(index: number): Promise<void>;
+}
+
+const INDEXES = [0, 1, 2];
+
+export async function startQuorate(): Promise<Members & { readonly redisUrl: string }> {
+  const cluster = await startProcessCluster({ etcd: true, flags: ["--etcd-progress", "1"] });
+  return {
+    urls: INDEXES.map((index) => cluster.etcdUrl(index)),
+    pids: INDEXES.map((index) => cluster.process(index).pid!),
+    kill: (index) => cluster.kill(index),
+    redisUrl: `redis://127.0.0.1:${cluster.redisPort(0)}`,
+  };
+}
+
+/** The leader comes last. The members use TLS between them, as replicas of Quorate do. */
+export async function startEtcd(): Promise<Members> {
+  const [ports, folder] = [await freePorts(2 * INDEXES.length), temporaryDirectory("etcd")];
+  const peerOf = (index: number): string => `https://127.0.0.1:${ports[2 * index + 1]}`;
+  const members = INDEXES.map((index) => {
+    const url = `http://127.0.0.1:${ports[2 * index]}`;
+    const child = startProcess([
+      ...[etcd(), "--name", `e${index}`, "--data-dir", join(folder, `e${index}`), "--peer-auto-tls"],
+      ...["--initial-cluster", INDEXES.map((each) => `e${each}=${peerOf(each)}`).join(",")],
+      ...["--listen-client-urls", url, "--advertise-client-urls", url],
+      ...["--listen-peer-urls", peerOf(index), "--initial-advertise-peer-urls", peerOf(index)],
+      ...["--watch-progress-notify-interval", "1s", "--log-level", "error"],
+    ]);
+    return { url, child, isLeader: false };
+  });
+  for (const member of members) await waitUntil(() => hasLeader(member), `a leader of ${member.url}`, 60_000);
+  members.sort((one, other) => Number(one.isLeader) - Number(other.isLeader));
+  return {
+    urls: members.map(({ url }) => url),
+    pids: members.map(({ child }) => child.pid!),
+    kill: (index) => endProcess(members[index]!.child, "SIGKILL"),
+  };
+}
+
+async function hasLeader(member: { readonly url: string; isLeader: boolean }): Promise<boolean> {
+  const client = await EtcdClient.connect(member).catch(() => undefined);
+  type Status = { readonly leader: object; readonly header: { readonly memberId: object } };
+  const status = await client?.call<Status>("Status", {}).catch(() => undefined);
+  client?.close();
+  member.isLeader = String(status?.leader) === String(status?.header.memberId);
+  return status !== undefined && String(status.leader) !== "0";
+}

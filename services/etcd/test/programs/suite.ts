@@ -1,0 +1,78 @@
+// What the suites of `npm run test:etcd` share: programs, and claims that count as passed or failed.
+import { type ChildProcess, execFile } from "node:child_process";
+import { closeSync, openSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { pause, startProcess, temporaryDirectory } from "@quorate/test-kit";
+import type { Members } from "./clusters.ts";
+
+export interface SuiteOptions {
+  /** Starts the members under test. */
+  start(): Promise<Members>;
+  /** The member that dies half way; undefined: none. */
+  readonly victim: number | undefined;
+}
+
+interface ProgramOptions {
+  readonly input?: string;
+  readonly timeoutMs?: number;
+  readonly cwd?: string;
+}
+
+export class Suite {
+  passed = 0;
+  failed = 0;
+  readonly folder = temporaryDirectory("suite");
+  readonly options: SuiteOptions;
+  /** For all programs. */
+  readonly env: NodeJS.ProcessEnv = { ...process.env, no_proxy: "*", NO_PROXY: "*" };
+
+  constructor(options: SuiteOptions) {
+    this.options = options;
+  }
+
+  /** Resolves with standard output and standard error in one line, however the program ends. */
+  async line(command: readonly string[], options?: ProgramOptions): Promise<string> {
+    return (await this.output(command, options)).replace(/\s+/g, " ").trim();
+  }
+
+  output(
+    [program = "", ...args]: readonly string[],
+    { cwd, input = "", timeoutMs = 60_000 }: ProgramOptions = {},
+  ): Promise<string> {
+    const options = { cwd: cwd ?? this.folder, env: this.env, timeout: timeoutMs, maxBuffer: 2 ** 28 };
+    return new Promise((resolve) => {
+      const child = execFile(program, args, options, (_, stdout, stderr) => resolve(stdout + stderr));
+      child.stdin!.on("error", () => {}).end(input);
+    });
+  }
+
+  /** `read` returns what the program has printed so far. */
+  background(name: string, command: readonly string[]): { readonly child: ChildProcess; read(): string } {
+    const path = join(this.folder, `${name}.log`);
+    const log = openSync(path, "w");
+    const child = startProcess(command, { cwd: this.folder, env: this.env, stdio: ["ignore", log, log] });
+    closeSync(log);
+    return { child, read: () => readFileSync(path, "utf8") };
+  }
+
+  async fault(members: Members): Promise<void> {
+    if (this.options.victim !== undefined) await members.kill(this.options.victim);
+  }
+
+  /** With `seconds`, it tries again until then. Returns whether the claim holds. */
+  async check(claim: string, expected: RegExp, read: () => Promise<unknown> | unknown, seconds = 0): Promise<boolean> {
+    const end = performance.now() + 1000 * seconds;
+    for (; ; await pause(500)) {
+      const found = String(await read());
+      const holds = expected.test(found);
+      if (holds || performance.now() > end) return this.count(claim, holds, found);
+    }
+  }
+
+  count(claim: string, holds: boolean, found = ""): boolean {
+    console.log(holds ? `ok   ${claim}` : `FAIL ${claim}: ${found.slice(0, 2000)}`);
+    if (holds) this.passed++;
+    else this.failed++;
+    return holds;
+  }
+}

@@ -1,0 +1,100 @@
+// Builds and installs the programs of the suites, once, into `.campaign/etcd`. Needs Go, micromamba and Python.
+import { execFileSync } from "node:child_process";
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+export const ETCD_VERSION = "3.7.4";
+const APISERVER_MODULE = "k8s.io/apiserver@v0.37.2";
+const KUBERNETES_VERSION = "1.34.3";
+const PATRONI_VERSION = "4.1.5";
+
+const HERE = fileURLToPath(new URL(".", import.meta.url));
+export const TOOLS = join(HERE, "../../../../.campaign/etcd");
+
+function run(cwd: string, program: string, ...args: readonly string[]): string {
+  mkdirSync(cwd, { recursive: true });
+  try {
+    return execFileSync(program, args, { cwd, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    throw new Error(`${program} is missing; install it, and run the command again`);
+  }
+}
+
+function installed(path: string, install: (target: string) => void): string {
+  const target = join(TOOLS, path);
+  if (!existsSync(target)) install(target);
+  return target;
+}
+
+/** Debian and conda-forge have only etcd 3.4. */
+function goModule(): string {
+  const folder = join(TOOLS, "go");
+  cpSync(join(HERE, "go/load"), join(folder, "load"), { recursive: true });
+  if (existsSync(join(folder, "go.sum"))) return folder;
+  rmSync(join(folder, "go.mod"), { force: true });
+  run(folder, "go", "mod", "init", "programs");
+  run(
+    folder,
+    "go",
+    "get",
+    "-tool",
+    ...["server", "etcdctl"].map((name) => `go.etcd.io/etcd/${name}/v3@v${ETCD_VERSION}`),
+  );
+  run(folder, "go", "mod", "tidy");
+  return folder;
+}
+
+const build = (source: string) => (target: string) => void run(goModule(), "go", "build", "-o", target, source);
+
+export const etcd = (): string => installed("bin/etcd", build("go.etcd.io/etcd/server/v3"));
+export const etcdctl = (): string => installed("bin/etcdctl", build("go.etcd.io/etcd/etcdctl/v3"));
+
+/** It is our own program, so it is built each time. */
+export function load(): string {
+  const target = join(TOOLS, "bin/load");
+  build("./load")(target);
+  return target;
+}
+
+export function kubernetes(program: "kube-apiserver" | "kube-controller-manager" | "kubectl"): string {
+  const packages = ["server", "client"].map((part) => `kubernetes-${part}=${KUBERNETES_VERSION}`);
+  const install = (): string =>
+    run(TOOLS, "micromamba", "create", "-qy", "-p", join(TOOLS, "conda"), "-c", "conda-forge", ...packages);
+  return installed(`conda/bin/${program}`, install);
+}
+
+/** The folder for PYTHONPATH. */
+export const patroni = (): string =>
+  installed("patroni", (target) =>
+    run(
+      TOOLS,
+      "python3",
+      "-m",
+      "pip",
+      "install",
+      "-q",
+      "--target",
+      target,
+      `patroni[etcd3]==${PATRONI_VERSION}`,
+      "psycopg2-binary",
+    ),
+  );
+
+/** Kubernetes' tests of its storage, which connect to a running cluster instead of starting an etcd. They run in their folder. */
+export function storageTests(): { readonly program: string; readonly folder: string } {
+  const copy = join(TOOLS, "apiserver");
+  const folder = join(copy, "pkg/storage/etcd3");
+  const program = installed("bin/storage.test", (target) => {
+    const { Dir: source } = JSON.parse(run(TOOLS, "go", "mod", "download", "-json", APISERVER_MODULE));
+    rmSync(copy, { recursive: true, force: true });
+    run(TOOLS, "cp", "-r", "--no-preserve=mode", source, copy);
+    const starter = join(folder, "testserver/test_server.go");
+    writeFileSync(starter, readFileSync(starter, "utf8").replace("func RunEtcd(", "func RunOwnEtcd("));
+    cpSync(join(HERE, "go/running_cluster.go.txt"), join(folder, "testserver/running_cluster.go"));
+    run(copy, "go", "get", `go.etcd.io/etcd/server/v3@v${ETCD_VERSION}`);
+    run(copy, "go", "test", "-mod=mod", "-vet=off", "-c", "-o", target, "./pkg/storage/etcd3");
+  });
+  return { program, folder };
+}

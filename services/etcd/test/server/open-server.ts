@@ -1,0 +1,37 @@
+import { createMetrics } from "@quorate/replica/open";
+import { call, type ServerHost } from "@quorate/server";
+import { atEnd } from "@quorate/test-kit";
+import { testHost } from "@quorate/test-kit/host";
+import { createSoloReplica } from "@quorate/test-kit/solo-replica";
+import { etcdModule } from "../../src/module/index.ts";
+import { type EtcdSettings, startEtcdServer } from "../../src/server/etcd-server.ts";
+import { TestClient } from "../client.ts";
+
+/** A server on one replica in memory, with one client. Both end with the test, which fails if the server has logged an error. */
+export async function openServer({ tls, ...settings }: EtcdSettings & Partial<Pick<ServerHost, "tls">> = {}) {
+  const replica = createSoloReplica({ modules: [etcdModule] });
+  const { instruments } = createMetrics();
+  const host = testHost(replica, { instruments, tls });
+  const errors: unknown[] = [];
+  const server = await startEtcdServer({
+    ...host,
+    ...settings,
+    log: { ...host.log, error: (facts) => errors.push(facts) },
+  });
+  atEnd(async () => {
+    await server.close();
+    await replica.close();
+    if (errors.length > 0) throw new Error(JSON.stringify(errors));
+  });
+  const url = `${tls === undefined ? "http" : "https"}://${server.address}`;
+  return {
+    replica,
+    server,
+    url,
+    client: await TestClient.connect(url, { tls: tls && { ca: tls.ca } }),
+    run: (words: readonly string[] | string) =>
+      call(replica, ...((typeof words === "string" ? words.split(" ") : words) as [string, ...string[]])),
+    metric: async (name: string) =>
+      Number(new RegExp(`^quorate_etcd_${name} (.*)`, "m").exec((await instruments.scrape()).text)?.[1]),
+  };
+}
