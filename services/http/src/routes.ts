@@ -418,14 +418,15 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/clients",
-    summary: "Get the Redis clients of this replica and its slowest commands. Only for administrators.",
-    responses: { 200: json("The clients and commands.", "ClientsReport") },
+    summary:
+      "Get the Redis and etcd clients of this replica, its etcd watches, and its slowest commands. Only for administrators.",
+    responses: { 200: json("The clients, watches and commands.", "ClientsReport") },
     handle: getClients,
   },
   {
     method: "DELETE",
     path: "/v1/clients/{client}",
-    summary: "Disconnect a Redis client. Only for administrators.",
+    summary: "Disconnect a Redis or etcd client. Only for administrators.",
     responses: { 200: json("Whether the client was connected.", "AnyObject") },
     handle: deleteClient,
   },

@@ -479,6 +479,17 @@ const clientsReport: z.ZodType<ClientsReport> = z.strictObject({
       lastCommand: z.string(),
     }),
   ),
+  watches: z
+    .array(
+      z.strictObject({
+        client: whole,
+        user: z.string().nullable(),
+        key: z.string(),
+        end: z.string().nullable(),
+        lagRevisions: whole,
+      }),
+    )
+    .exactOptional(),
   slow: z.array(z.strictObject({ at: whole, tookMs: z.number(), address: z.string(), command: z.string() })),
 });
 

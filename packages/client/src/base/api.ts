@@ -450,7 +450,7 @@ export interface ClusterReport {
   readonly conditions: readonly MemberCondition[] | null;
 }
 
-/** The response of `GET /v1/clients`: the Redis clients of the replica, and the commands that took longest. */
+/** The response of `GET /v1/clients`: the Redis and etcd clients of the replica, and the commands that took longest. */
 export interface ClientsReport {
   readonly clients: readonly {
     readonly id: number;

@@ -93,7 +93,7 @@ async function keysOf(type: string): Promise<readonly string[]> {
 }
 
 const CLIENTS: List = {
-  title: ["Redis clients of this replica", "此副本的 Redis 客户端"],
+  title: ["Redis and etcd clients of this replica", "此副本的 Redis 和 etcd 客户端"],
   columns: [
     ["Address", "地址"],
     ["Name", "名称"],
