@@ -37,6 +37,8 @@ const PAGES: Readonly<Record<string, string>> = {
   stream: "data?key=orders",
   search: "search?q=machine",
   feeds: "feeds?feed=users",
+  etcd: "etcd?prefix=/service/shop/&key=/service/shop/leader",
+  leases: "etcd?view=leases&lease=7",
   votes: "votes?id=1",
   ...Object.fromEntries(
     "commands members ledger administration audit agreement break playground calculator"
@@ -211,6 +213,10 @@ async function fillOtherPages(cluster: LocalCluster): Promise<void> {
     "VOTE.CAST 1 ann yes",
     "TIMER.SET reminder 86400000 RPUSH queue:mail reminder",
     "AUDIT.RULE ADD price:*",
+    "ETCD.GRANT 86400 ID 7",
+    "ETCD.PUT /service/shop/members/db1 running",
+    "ETCD.PUT /service/shop/leader db2",
+    "ETCD.PUT /service/shop/leader db1 LEASE 7",
   ].map((line) => line.split(" "));
   commands.push(["HSET", "book:1", "title", "The Time Machine", "year", "1895"]);
   commands.push(["HSET", "book:2", "title", "The Machine Stops", "year", "1909"]);

@@ -23,6 +23,7 @@ import "./style/members.css";
 import "./style/audit.css";
 import "./style/search.css";
 import "./style/feeds.css";
+import "./style/etcd.css";
 
 /** Pages about this cluster. They need the replica. */
 const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
@@ -30,6 +31,7 @@ const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
   data: DataBrowser,
   search: loadedPage(() => import("./search/search.tsx")),
   feeds: loadedPage(() => import("./feeds/feeds.tsx")),
+  etcd: loadedPage(() => import("./etcd/etcd.tsx")),
   commands: CommandLine,
   votes: Votes,
   members: Members,

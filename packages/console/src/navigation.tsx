@@ -27,6 +27,7 @@ export function Navigation() {
             <Item path="data" text={t("Data", "数据")} />
             <Item path="search" text={t("Search", "搜索")} />
             <Item path="feeds" text={t("Feeds", "变更流")} />
+            <Item path="etcd" text="etcd" />
             <Item path="commands" text={t("Command line", "命令行")} />
             <Item path="votes" text={t("Votes", "表决")} />
             <Item path="members" text={t("Members", "成员")} />

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { failuresLeft } from "../src/cluster/tolerance.ts";
 import { asText, formatJson, hexDump } from "../src/data/text.ts";
+import { endOf, parseKey, printKey } from "../src/etcd/bytes.ts";
 
 describe("formatJson", () => {
   it("changes nothing but white space", () => {
@@ -56,3 +57,23 @@ function sumOfLargest(stakes: readonly number[], count: number): number {
     .slice(0, count)
     .reduce((sum, stake) => sum + stake, 0);
 }
+
+describe("an etcd key", () => {
+  it("keeps its bytes when it is printed and parsed", () => {
+    const texts = fc.array(fc.constantFrom("\\", "x", "5c", "é", "\ufeff", "\0", "\u{e0001}", "/"));
+    const keys = fc.oneof(
+      fc.uint8Array(),
+      texts.map((parts) => new TextEncoder().encode(parts.join(""))),
+    );
+    fc.assert(fc.property(keys, (key) => void expect(parseKey(printKey(key))).toEqual(key)));
+  });
+
+  it.each([
+    ["/a/", "/a0"],
+    ["a\\xff\\xff", "b"],
+    ["\\xff", undefined],
+    ["", undefined],
+  ])("with the prefix %j is before %j", (prefix, end) => {
+    expect(endOf(parseKey(prefix))).toEqual(end && parseKey(end));
+  });
+});

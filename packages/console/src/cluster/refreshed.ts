@@ -12,7 +12,7 @@ export interface Refreshed<T> {
 }
 
 /** `key` changes when `load` asks for something else. */
-export function useRefreshed<T>(key: string, load: () => Promise<T>): Refreshed<T> {
+export function useRefreshed<T>(key: string, load: () => Promise<T>, everyMs: number = REFRESH_MS): Refreshed<T> {
   const value = useSignal<T | undefined>(undefined);
   const problem = useSignal("");
   const requests = useSignal(0);
@@ -26,7 +26,7 @@ export function useRefreshed<T>(key: string, load: () => Promise<T>): Refreshed<
       } catch (error) {
         if (isCurrent) problem.value = (error as Error).message;
       }
-      setTimeout(() => void next(), REFRESH_MS);
+      setTimeout(() => void next(), everyMs);
     };
     void next();
     return () => void (isCurrent = false);
