@@ -14,7 +14,7 @@ const CHART = path("deploy/helm/quorate");
 const HELM = [path(".campaign/helm/bin/helm")].find(existsSync) ?? "helm";
 const MEMBER = "db-quorate-2";
 const OWN_SECRETS = "existingSecret=own,tls.existingSecret=own-tls";
-const EVERYTHING = `${OWN_SECRETS},clusterId=${"a".repeat(32)},hosts={db.example},backups.existingClaim=b,backups.restore=r,metrics.serviceMonitor.enabled=true,antiAffinity=required,config.log.level=debug,podLabels.a=b,nodeSelector.a=b,extraEnv[0].name=A,extraEnv[0].value=b`;
+const EVERYTHING = `${OWN_SECRETS},clusterId=${"a".repeat(32)},hosts={db.example},etcd.enabled=true,backups.existingClaim=b,backups.restore=r,metrics.serviceMonitor.enabled=true,antiAffinity=required,config.log.level=debug,podLabels.a=b,nodeSelector.a=b,extraEnv[0].name=A,extraEnv[0].value=b`;
 
 const ENCRYPTED_IN_S3 =
   "backups.s3.url=s3://backups/shop,backups.s3.endpoint=https://s3.example,backups.s3.existingSecret=s3,backups.restore=s3://backups/last,encryption.existingSecret=keys";
@@ -27,7 +27,7 @@ function render(values: string) {
   const documents = parseAllDocuments(stdout);
   expect(documents.flatMap(({ errors }) => errors)).toEqual([]);
   const objects = documents.map((document) => document.toJS());
-  return (kind: string) => objects.find((object) => object?.kind === kind);
+  return (kind: string, nth = 0) => objects.filter((object) => object?.kind === kind)[nth];
 }
 
 async function load(yaml: string, env: Readonly<Record<string, string>>) {
@@ -100,6 +100,35 @@ describe.skipIf(helm("version").status !== 0)("the chart", () => {
     ]);
   });
 
+  it.each(["replicas=3", "etcd=null"])("has no etcd server and no port for it with %s", async (values) => {
+    expect([...(await loadPod(values)).config.servers.keys()]).toEqual(["redis", "http"]);
+    expect(helm("template", "db", CHART, "--set", `image=quorate,${OWN_SECRETS},${values}`).stdout).not.toContain(
+      "etcd",
+    );
+  });
+
+  it.each([true, false])(
+    "serves etcd with the names and the certificate of HTTP when tls.enabled is %s",
+    async (tls) => {
+      const values = `etcd.enabled=true,tls.enabled=${tls},hosts={db.example}`;
+      const { servers } = (await loadPod(values)).config;
+      const { settings, tls: files } = servers.get("http")!;
+      const { hosts } = settings as { readonly hosts: readonly string[] };
+      expect(servers.get("etcd")).toMatchObject({
+        listen: { port: 2379 },
+        tls: files,
+        settings: { hosts },
+      });
+      const object = render(values);
+      expect(object("StatefulSet").spec.template.spec.containers[0].ports).toContainEqual({
+        name: "etcd",
+        containerPort: 2379,
+      });
+      for (const nth of [0, 1])
+        expect(object("Service", nth).spec.ports).toContainEqual({ name: "etcd", port: 2379, targetPort: "etcd" });
+    },
+  );
+
   it("keeps the pod template when it scales, and makes no Secret if both exist", () => {
     const [three, five] = [render(`${OWN_SECRETS},replicas=3`), render(`${OWN_SECRETS},replicas=5`)];
     expect(five("StatefulSet").spec.template).toEqual(three("StatefulSet").spec.template);
@@ -108,7 +137,22 @@ describe.skipIf(helm("version").status !== 0)("the chart", () => {
   });
 });
 
-it("the Compose file gives each replica a valid configuration", async () => {
-  const { services } = parse(readFileSync(path("deploy/compose/compose.yaml"), "utf8"), { merge: true });
-  for (const name of "abc") expect((await load("", services[name].environment)).join?.address.host).toBe(name);
+const composeServices = (file: string) =>
+  parse(readFileSync(path(`deploy/compose/${file}`), "utf8"), { merge: true }).services;
+
+it("the Compose file gives each replica a valid configuration without etcd", async () => {
+  const services = composeServices("compose.yaml");
+  for (const name of "abc") {
+    const { join, servers } = await load("", services[name].environment);
+    expect([join?.address.host, servers.has("etcd")]).toEqual([name, false]);
+  }
+});
+
+it("etcd.yaml of Compose makes each replica serve etcd under its own name and on a port of this machine", async () => {
+  const [services, added] = ["compose.yaml", "etcd.yaml"].map(composeServices);
+  for (const [at, name] of [..."abc"].entries()) {
+    const { servers } = await load("", { ...services[name].environment, ...added[name].environment });
+    expect(servers.get("etcd")).toMatchObject({ listen: { host: "0.0.0.0", port: 2379 }, settings: { hosts: [name] } });
+    expect(added[name].ports).toEqual([`127.0.0.1:${2379 + at}:2379`]);
+  }
 });

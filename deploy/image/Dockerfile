@@ -18,6 +18,7 @@ USER 10001:10001
 WORKDIR /data
 # The root is read-only, and quorate backup s3://... needs a temporary file.
 ENV TMPDIR=/data
-EXPOSE 7001 8001 9001
+# The etcd server is off unless QUORATE_ETCD_LISTEN is set.
+EXPOSE 2379 7001 8001 9001
 ENTRYPOINT ["quorate"]
 CMD ["start"]

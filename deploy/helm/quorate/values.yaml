@@ -23,6 +23,9 @@ encryption:
   # A Secret whose key encryption-keys has the output of quorate encryption key. It encrypts the volumes and the backups.
   existingSecret: ""
 
+# The replicas also serve the etcd API on port 2379.
+etcd: { enabled: false }
+
 # Further names under which clients reach the cluster, for the certificate and for the Host of HTTP requests.
 hosts: []
 clusterDomain: cluster.local

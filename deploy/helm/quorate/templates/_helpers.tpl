@@ -69,7 +69,9 @@ securityContext: {{ toJson .Values.podSecurityContext }}
 {{- $join := dict "secret" "/etc/quorate/secrets/join-secret" "admin" "/etc/quorate/secrets/admin-token" "monitor" "/etc/quorate/secrets/monitor-token" -}}
 {{- with .Values.clusterId }}{{ $_ := set $join "cluster" . }}{{ end -}}
 {{- $config := dict "genesis" "/data/genesis.json" "key" "/data/key.pem" "data" "/data/data" "access" "users" "join" $join -}}
-{{- range $server, $port := dict "peers" 9001 "redis" 7001 "http" 8001 -}}
+{{- $ports := dict "peers" 9001 "redis" 7001 "http" 8001 -}}
+{{- if (.Values.etcd).enabled }}{{ $_ := set $ports "etcd" 2379 }}{{ end -}}
+{{- range $server, $port := $ports -}}
   {{- $settings := dict "listen" (printf "0.0.0.0:%d" $port) -}}
   {{- if and $.Values.tls.enabled (ne $server "peers") -}}
     {{- $_ := set $settings "tls" (dict "certificate" "/etc/quorate/tls/tls.crt" "key" "/etc/quorate/tls/tls.key") -}}

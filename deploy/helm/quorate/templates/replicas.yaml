@@ -51,6 +51,9 @@ spec:
             - { name: redis, containerPort: 7001 }
             - { name: http, containerPort: 8001 }
             - { name: peers, containerPort: 9001 }
+            {{- if (.Values.etcd).enabled }}
+            - { name: etcd, containerPort: 2379 }
+            {{- end }}
           env:
             - { name: QUORATE_CONFIG, value: /etc/quorate/config/quorate.yaml }
             - { name: QUORATE_MEMBER, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
@@ -58,6 +61,9 @@ spec:
             - { name: QUORATE_JOIN_ADDRESS, value: "{{ $host }}:9001" }
             - { name: QUORATE_REDIS_ADVERTISE, value: "{{ $host }}:7001" }
             - { name: QUORATE_HTTP_HOSTS, value: "{{ $host }},{{ include "quorate.hosts" . }}" }
+            {{- if (.Values.etcd).enabled }}
+            - { name: QUORATE_ETCD_HOSTS, value: "{{ $host }},{{ include "quorate.hosts" . }}" }
+            {{- end }}
             {{- if .Values.backups.existingClaim }}
             - { name: QUORATE_BACKUP_DIRECTORY, value: /backups }
             {{- end }}

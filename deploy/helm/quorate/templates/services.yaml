@@ -12,6 +12,9 @@ spec:
   ports:
     - { name: redis, port: 7001, targetPort: redis }
     - { name: http, port: 8001, targetPort: http, appProtocol: {{ include "quorate.scheme" . }} }
+    {{- if (.Values.etcd).enabled }}
+    - { name: etcd, port: 2379, targetPort: etcd }
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -28,3 +31,6 @@ spec:
     - { name: peers, port: 9001, targetPort: peers }
     - { name: redis, port: 7001, targetPort: redis }
     - { name: http, port: 8001, targetPort: http, appProtocol: {{ include "quorate.scheme" . }} }
+    {{- if (.Values.etcd).enabled }}
+    - { name: etcd, port: 2379, targetPort: etcd }
+    {{- end }}
