@@ -88,3 +88,19 @@ tests:
             exp_annotations:
               summary: At the rate of the last day, the disk of b is full within 30 days
               description: Add space. A ledger keeps all its history, unless its genesis has historyBytes.
+  - interval: 5m
+    input_series:
+      # It grows for eight hours, is compacted, grows for one hour, and stays.
+      - { series: 'quorate_etcd_history_bytes{instance="a"}', values: "2000000000+1000x96 1500000000+1000x12 1500012000x100" }
+      - { series: 'quorate_etcd_history_bytes{instance="small"}', values: "1000+1000x210" }
+    alert_rule_test:
+      - { eval_time: 5h, alertname: QuorateEtcdHistoryGrows, exp_alerts: [] }
+      - eval_time: 7h
+        alertname: QuorateEtcdHistoryGrows
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: The etcd history has grown for six hours without a compaction
+              description: Run `etcdctl compact`, or let the store compact itself with `ETCD.RETAIN`.
+      - { eval_time: 9h, alertname: QuorateEtcdHistoryGrows, exp_alerts: [] }
+      - { eval_time: 16h, alertname: QuorateEtcdHistoryGrows, exp_alerts: [] }

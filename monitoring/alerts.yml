@@ -101,3 +101,13 @@ groups:
         annotations:
           summary: "The seat of {{ $labels.member }} endangers the cluster: {{ $labels.kind }}"
           description: Run `quorate stake list`, and follow "Alerts" in docs/stake.md.
+      - alert: QuorateEtcdHistoryGrows
+        # Above 1 GiB. Only a compaction lowers the gauge, and resets() counts each decrease.
+        expr: >-
+          max(quorate_etcd_history_bytes > 2^30
+          and quorate_etcd_history_bytes > quorate_etcd_history_bytes offset 6h
+          and resets(quorate_etcd_history_bytes[6h]) == 0)
+        labels: { severity: warning }
+        annotations:
+          summary: The etcd history has grown for six hours without a compaction
+          description: Run `etcdctl compact`, or let the store compact itself with `ETCD.RETAIN`.
