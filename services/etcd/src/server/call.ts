@@ -171,6 +171,7 @@ export class Call {
     try {
       return this.#protocol.decode(bytes);
     } catch (error) {
+      if (error instanceof Status) throw error;
       throw new Status("INVALID", `the request is malformed: ${String((error as Error).message).slice(0, 200)}`);
     }
   }

@@ -2,6 +2,7 @@
 import type { Readable, Writable } from "node:stream";
 import protojson from "protobufjs/ext/protojson.js";
 import { REQUEST_BYTES_MAX } from "../module/words.ts";
+import { decodeRequest, FIELDS_MAX, tooManyFields } from "../wire/decode.ts";
 import { Collector, type Splitter } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import { CODES, Status } from "../wire/status.ts";
@@ -58,7 +59,7 @@ export class Gateway implements Protocol {
     const message = protojson.fromJson(request, JSON.parse(bytes.toString()), { ignoreUnknownFields: true });
     // The handlers then get the same types as from gRPC.
     const encoded = request.encode(message).finish();
-    return [request.decode(encoded), encoded.length];
+    return [decodeRequest(request, encoded), encoded.length];
   }
 
   encodeList(field: string, items: readonly object[]): Uint8Array {
@@ -92,12 +93,13 @@ export class Gateway implements Protocol {
 }
 
 const COMMA = Buffer.from(",");
-const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE] = Buffer.from('"\\{} ');
+const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE, LIST] = Buffer.from('"\\{} [');
 
 /** Finds the end of each object by its braces. `JSON.parse` checks the rest. A body without an object counts as `{}`. */
 class ObjectSplitter implements Splitter {
   readonly #rest = new Collector();
   #depth = 0;
+  #values = 0;
   #place: "structure" | "string" | "escape" = "structure";
   #hasObject = false;
 
@@ -109,7 +111,7 @@ class ObjectSplitter implements Splitter {
       if (++length > OBJECT_BYTES_MAX) throw new Status("INVALID", "etcdserver: request is too large");
       if (!this.#endsObject(chunk[at]!)) continue;
       objects.push(this.#rest.take(length));
-      [length, this.#hasObject] = [0, true];
+      [length, this.#values, this.#hasObject] = [0, 0, true];
     }
     return objects;
   }
@@ -120,6 +122,9 @@ class ObjectSplitter implements Splitter {
   }
 
   #endsObject(byte: number): boolean {
+    // Each value but the outermost one follows one of these bytes.
+    const precedesValue = this.#place === "structure" && (byte === OPEN || byte === LIST || byte === COMMA[0]);
+    if (precedesValue && ++this.#values > 2 * FIELDS_MAX) throw tooManyFields();
     if (this.#place === "escape") this.#place = "string";
     else if (this.#place === "string")
       this.#place = byte === BACKSLASH ? "escape" : byte === QUOTE ? "structure" : "string";

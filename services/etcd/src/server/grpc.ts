@@ -2,6 +2,7 @@
 import { constants, type ServerHttp2Stream } from "node:http2";
 import { utf8 } from "@quorate/machine";
 import { REQUEST_BYTES_MAX } from "../module/words.ts";
+import { decodeRequest } from "../wire/decode.ts";
 import { FrameSplitter, frameHead } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import type { Status } from "../wire/status.ts";
@@ -41,7 +42,7 @@ export class Grpc implements Protocol {
   }
 
   decode(bytes: Buffer): readonly [unknown, number] {
-    return [this.#method.request.decode(bytes), bytes.length];
+    return [decodeRequest(this.#method.request, bytes), bytes.length];
   }
 
   /** Two messages in a row are one message with the items of both. */

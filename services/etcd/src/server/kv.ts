@@ -1,5 +1,6 @@
 // The KV service.
 import { setTimeout } from "node:timers/promises";
+import { errors } from "../module/errors.ts";
 import { fieldIn, numberIn } from "../replies.ts";
 import {
   type DeleteMessage,
@@ -9,7 +10,7 @@ import {
   type RangeMessage,
   type TxnMessage,
 } from "../wire/messages.ts";
-import { Status } from "../wire/status.ts";
+import { Status, statusOf } from "../wire/status.ts";
 import {
   addTxnWords,
   deleteResponse,
@@ -28,6 +29,8 @@ import { isCompacted, readInSlices } from "./slices.ts";
 /** A long read of the newest revision begins again if a compaction passes it. */
 const READ_ATTEMPTS = 3;
 const COMPACTION_POLL_MS = 100;
+/** Memory of a word of a transaction besides its bytes, with its share of the decoded request. */
+const WORD_BYTES = 256;
 
 async function range(request: RangeMessage, context: Context, attempt = 1): Promise<object | undefined> {
   const { call, caller, server } = context;
@@ -58,11 +61,13 @@ async function range(request: RangeMessage, context: Context, attempt = 1): Prom
 async function rangeStream(request: RangeMessage, context: Context): Promise<object> {
   const { call, server } = context;
   const [option] = orderWords(request);
-  if (option !== undefined)
-    throw new Status(
-      "UNIMPLEMENTED",
-      `RangeStream does not support ${option === "SORT" ? "custom sort orders" : "revision filters"}`,
-    );
+  if (option !== undefined) {
+    // etcd first reports the errors of any range.
+    if (request.key.length === 0) throw statusOf(errors.emptyKey().reply);
+    if (orderWords(request).includes("")) throw statusOf(errors.invalidSort().reply);
+    const what = option === "SORT" ? "custom sort orders" : "revision filters";
+    throw new Status("UNIMPLEMENTED", `RangeStream does not support ${what}`);
+  }
   let kvs: readonly object[] = [];
   const { count, more, revision } = await readInSlices(request, context, async (keyValues, isLast) => {
     if (isLast) kvs = keyValuesIn(keyValues);
@@ -72,12 +77,13 @@ async function rangeStream(request: RangeMessage, context: Context): Promise<obj
   return { rangeResponse: { header: server.header(revision), kvs, more, count } };
 }
 
-async function txn(request: TxnMessage, { caller, server }: Context): Promise<object> {
+async function txn(request: TxnMessage, { call, caller, server }: Context): Promise<object> {
   const operations = [...request.success, ...request.failure];
   const isRead = operations.every(({ requestRange }) => requestRange !== null);
   // etcd also answers comparisons without operations from its own state. Here they are linearizable.
   const isStale = isRead && operations.length > 0 && operations.every((each) => each.requestRange!.serializable);
   const words = addTxnWords([isRead ? "ETCD.TXN_RO" : "ETCD.TXN"], request);
+  call.hold(WORD_BYTES * words.length);
   return txnResponse(request, await caller.run(words, isStale ? "stale" : undefined), server.header);
 }
 

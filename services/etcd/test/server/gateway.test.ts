@@ -43,7 +43,7 @@ it("a watch of the gateway outlasts its request, and sends one line for each res
   await reader.cancel();
 });
 
-it.each(["[1]", '{"key":', '{"key":5}', '{"limit":"many"}', `{"a":${"[".repeat(100_000)}}`])(
+it.each(["[1]", '{"key":', '{"key":5}', '{"limit":"many"}', `{"a":${"[".repeat(8000)}}`])(
   "the gateway refuses the malformed body %.12s",
   async (body) => {
     const { url } = await openServer();

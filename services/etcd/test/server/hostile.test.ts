@@ -67,6 +67,21 @@ it.each([
   await expectUnharmed(opened);
 });
 
+it("a request of many small fields is refused before it becomes objects", async () => {
+  const opened = await openServer();
+  const inner = { requestTxn: { compare: Array(40).fill({ key: ALL.key }) } };
+  const nested = { success: Array(40).fill({ requestTxn: { success: Array(40).fill(inner) } }) };
+  const refusal = expect.stringMatching(/more than 8192 fields/);
+  await expect(opened.client.raw.call("Txn", nested)).rejects.toMatchObject({ message: refusal });
+  const { responses } = opened.client.raw.open("Watch", { createRequest: { ...ALL, filters: Array(10_000).fill(0) } });
+  await expect(responses.next()).rejects.toMatchObject({ message: refusal });
+  for (const body of [`{"compare":[${Array(20_000).fill("{}")}]}`, `{"a":${"[".repeat(20_000)}`]) {
+    const response = await fetch(`${opened.url}/v3/kv/txn`, { method: "POST", body });
+    expect(await response.json()).toEqual({ code: 3, message: refusal });
+  }
+  await expectUnharmed(opened);
+});
+
 it("no bytes make a method fail with an internal error", async () => {
   const opened = await openServer();
   const session = sessionOf(opened);
