@@ -13,6 +13,7 @@ import {
 } from "@quorate/machine";
 import { clusterOf, Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
 import { presenceModule } from "../../../../examples/presence/presence.ts";
+import { TOKENS } from "../../../../services/etcd/src/module/tokens.ts";
 import { moduleFor } from "../../../../services/ledger/test/module/driver.ts";
 import { Wallet } from "../../../../services/ledger/test/wallet.ts";
 import { Key } from "../../../machine/test/polls/fixtures.ts";
@@ -37,12 +38,24 @@ const armStake: CommandDefinition = {
   },
 };
 
+/** A token lasts longer than any load, so this command adds an earlier end. */
+const armToken: CommandDefinition = {
+  ...armStake,
+  name: "ARM.TOKEN",
+  examples: [{ run: "ARM.TOKEN hash", reply: "OK" }],
+  run(context, [hash]) {
+    const records = context.records(TOKENS);
+    records.setDeadline("etcd.token", hash!, context.time + DUE_MS, records.ownerOf(hash!));
+    return OK;
+  },
+};
+
 export const MODULES = [
   // The driver loads the module of Redis, and the ledger needs a genesis.
   ...SERVICES.flatMap(({ module, name }) => (name === "redis" || name === "ledger" ? [] : (module ?? []))),
   moduleFor([new Wallet(1)], { emptyBlockSeconds: DUE_MS / 1000 }),
   presenceModule,
-  moduleOf({ name: "arm", title: "", commands: [armStake] }),
+  moduleOf({ name: "arm", title: "", commands: [armStake, armToken] }),
 ];
 
 /** `root` administers. `ann` is in the tenant `shop`, `eve` in the tenant `noisy`, and `mallory` in none. */
