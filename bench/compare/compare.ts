@@ -153,7 +153,7 @@ async function runLoad(options: LoadOptions): Promise<LoadResult> {
 }
 
 /** CPU time of all members, from the kernel's counters with a hundred ticks a second. */
-export function cpuMicros(members: Members, count: number): number {
+export function cpuMicros(members: Pick<Members, "pidOf">, count: number): number {
   let ticks = 0;
   for (let index = 0; index < count; index++) {
     const fields = readFileSync(`/proc/${members.pidOf(index)}/stat`, "latin1")
