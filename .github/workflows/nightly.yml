@@ -100,6 +100,7 @@ jobs:
           - { name: redis, command: "npm run test:redis" }
           # On three replicas, one test depends on the speed of the machine.
           - { name: bullmq, command: "npm run test:bullmq -- .campaign/bullmq --replicas 1" }
+          - { name: etcd, command: "npm run test:etcd" }
           - { name: kubernetes, command: "npm run test:kubernetes", containers: true }
           - { name: compose, command: "npm run test:compose", containers: true }
     env:
@@ -109,6 +110,11 @@ jobs:
       - uses: ./.github/actions/prepare
       - run: .ci/install ${{ matrix.containers && 'containers' || 'large' }}
         if: matrix.name != 'bullmq'
+      - if: matrix.name == 'etcd'
+        uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
       - if: matrix.name == 'bullmq'
         uses: actions/checkout@v7
         with:

@@ -1,7 +1,8 @@
-# Runs a command against a Kubernetes of one node. run.sh starts it in namespaces of its own.
+# Runs a command against a Kubernetes of one node, which stores its objects in Quorate. run.sh starts it in namespaces of its own.
 set -euo pipefail
 export STATE=$WORK/kubernetes NODE_ADDRESS=10.200.0.1 no_proxy='*' NO_PROXY='*'
 export KUBECONFIG=$STATE/kubeconfig KUBECACHEDIR=$STATE/cache HELM_CACHE_HOME=$STATE/cache
+quorate=$PWD/packages/node/.run/bundle/bin.mjs
 rm -rf "$STATE" && mkdir -p "$STATE"/{logs,cni} && pushd "$STATE" >/dev/null
 daemon() { "$@" >"logs/$1.log" 2>&1 </dev/null & }
 await() {
@@ -87,8 +88,18 @@ kubectl config set-context test --cluster test --user test >/dev/null
 kubectl config use-context test >/dev/null
 
 daemon containerd --config containerd.toml
-daemon etcd --data-dir /run/etcd
-daemon kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address $NODE_ADDRESS --cert-dir certs \
+# The steps of docs/etcd-kubernetes.md, on one machine.
+node "$quorate" init --members a=127.0.0.1:9001,b=127.0.0.1:9002,c=127.0.0.1:9003 --dir /run/store --secure --etcd >/dev/null
+for name in a b c; do
+  node "$quorate" start --config /run/store/$name/quorate.yaml >logs/store-$name.log 2>&1 </dev/null &
+done
+replica=$!
+QUORATE_URL=https://127.0.0.1:8001 QUORATE_CACERT=/run/store/ca.crt QUORATE_TOKEN=$(cat /run/store/admin.token) \
+  await node "$quorate" call USER.SET kubernetes +@etcd
+node "$quorate" certificate client kubernetes --authority /run/store >/dev/null
+daemon kube-apiserver --etcd-servers https://127.0.0.1:2379,https://127.0.0.1:2380,https://127.0.0.1:2381 \
+  --etcd-cafile /run/store/ca.crt --etcd-certfile kubernetes.crt --etcd-keyfile kubernetes.key \
+  --advertise-address $NODE_ADDRESS --cert-dir certs \
   --token-auth-file tokens.csv --authorization-mode RBAC --service-cluster-ip-range 10.96.0.0/24 \
   --kubelet-preferred-address-types InternalIP --service-account-issuer https://test.invalid \
   --service-account-key-file accounts.key --service-account-signing-key-file accounts.key
@@ -111,6 +122,8 @@ daemon kube-proxy --config proxy.yaml
 daemon coredns -conf Corefile
 await kubectl wait --for condition=Ready node/node --timeout 5s
 await kubectl get serviceaccount default
+# All pods start while a replica of the store is dead.
+disown $replica && kill -9 $replica
 
 popd >/dev/null
 "$@"

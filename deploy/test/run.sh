@@ -12,8 +12,7 @@ added_bytes_max=100000000
 
 fail() { echo "$*" >&2 && exit 1; }
 [ "$(id -u)" = 0 ] || fail "this test creates namespaces and mounts; run it as root, on a machine without other containers"
-dpkg -s "${packages[@]}" >/dev/null 2>&1 && command -v etcd >/dev/null ||
-  fail "programs are missing; run: .ci/install containers"
+dpkg -s "${packages[@]}" >/dev/null 2>&1 || fail "programs are missing; run: .ci/install containers"
 
 conda() { [ -d "$WORK/$1/bin" ] || micromamba create -q -y -p "$WORK/$1" -c conda-forge "${@:2}"; } # FOLDER PACKAGES
 conda tools kubernetes-{server,node,client}=1.34.3 kubernetes-helm=4.2.0 coredns=1.8.4 docker-compose
@@ -60,6 +59,9 @@ build_image() {
 added=$(($(bytes_of localhost/quorate) - $(bytes_of localhost/base)))
 [ $added -le $added_bytes_max ] || fail "the image adds $added bytes to its base; the limit is $added_bytes_max"
 echo "ok   the image builds, and adds $((added / 1000000)) MB to its base"
+
+# Builds the command that kubernetes.sh starts.
+npm run -s quorate -- --version >/dev/null
 
 # When the first process of the new namespaces ends, all their processes, mounts and addresses end too.
 exec unshare --net --mount --uts --ipc --pid --fork --kill-child --mount-proc \
