@@ -15,6 +15,7 @@ import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const GUIDES = "packages/node/test/cli/guides.all.test.ts";
+const ETCD_PAGES = "packages/node/test/cli/etcd-pages.all.test.ts";
 const REDIS_PAGES = "services/redis/test/redis-page.all.test.ts";
 const SKIPPED = ["node_modules", ".git", ".campaign", "dist"];
 
@@ -54,6 +55,9 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/compose.md": ["deploy/test/compose.ts"],
   "docs/configuration.md": [GUIDES],
   "docs/encryption.md": [GUIDES],
+  "docs/etcd-kubernetes.md": [ETCD_PAGES],
+  "docs/etcd-migration.md": [ETCD_PAGES],
+  "docs/etcd.md": [ETCD_PAGES],
   "docs/feeds.md": ["packages/node/test/feeds/feeds.all.test.ts", "services/redis/test/programs/forward.all.test.ts"],
   "docs/files.md": ["services/redis/test/programs/juicefs.all.test.ts"],
   "docs/founding.md": ["scripts/deploy-pages.all.test.ts"],
