@@ -99,22 +99,7 @@ const WRITTEN: Readonly<Record<string, Load>> = {
       world.as("root", "USER.DROP gone");
     },
   },
-  "etcd.token": {
-    arm(world, user, count) {
-      const revision = world.read("root", "USER.REVISION").replace("(integer) ", "");
-      const hashes = Array.from({ length: count }, () =>
-        Buffer.from(world.newName()).toString("hex").padStart(64, "0"),
-      );
-      world.all(
-        user,
-        hashes.map((hash) => ["ETCD.SIGNIN", hash, revision]),
-      );
-      world.all(
-        "root",
-        hashes.map((hash) => ["ARM.TOKEN", hash]),
-      );
-    },
-  },
+  "etcd.token": { arm: (world, user, count) => world.many("root", count, (name) => ["ARM.TOKEN", user, name]) },
   "ledger.block": { isOutsideTenants: true, arm: (world, user) => park(world, user, 0, true) },
   "ledger.stake": {
     isOutsideTenants: true,

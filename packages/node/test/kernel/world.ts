@@ -13,7 +13,6 @@ import {
 } from "@quorate/machine";
 import { clusterOf, Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
 import { presenceModule } from "../../../../examples/presence/presence.ts";
-import { TOKENS } from "../../../../services/etcd/src/module/tokens.ts";
 import { moduleFor } from "../../../../services/ledger/test/module/driver.ts";
 import { Wallet } from "../../../../services/ledger/test/wallet.ts";
 import { Key } from "../../../machine/test/polls/fixtures.ts";
@@ -38,14 +37,17 @@ const armStake: CommandDefinition = {
   },
 };
 
-/** A token lasts longer than any load, so this command adds an earlier end. */
+/** A real token of etcd lasts longer than any load. */
 const armToken: CommandDefinition = {
   ...armStake,
   name: "ARM.TOKEN",
-  examples: [{ run: "ARM.TOKEN hash", reply: "OK" }],
-  run(context, [hash]) {
-    const records = context.records(TOKENS);
-    records.setDeadline("etcd.token", hash!, context.time + DUE_MS, records.ownerOf(hash!));
+  arity: 3,
+  examples: [{ run: "ARM.TOKEN root hash", reply: "OK" }],
+  run(context, [name, hash]) {
+    const [records, user] = [context.records({ name: "etcd.tokens", hasOwners: true }), context.users.read(name!)];
+    if (user === undefined || hash!.length > 64) return OK;
+    records.put(hash!, "token", user.id, user.tenant);
+    records.setDeadline("etcd.token", hash!, context.time + DUE_MS, user.id);
     return OK;
   },
 };

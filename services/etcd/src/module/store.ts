@@ -242,7 +242,8 @@ export class Store {
   clear(revision: number): void {
     for (const records of [this.records, this.#history]) records.drop(this.prefix);
     const generation = this.state.generation + 1;
-    const empty = { revision, compacted: revision, floor: revision, hasGarbage: false, keyCount: 0, generation };
+    // The keys of that revision follow, but not its events.
+    const empty = { revision, compacted: revision, floor: revision + 1, hasGarbage: false, keyCount: 0, generation };
     Object.assign(this.state, empty);
   }
 

@@ -31,11 +31,15 @@ export const tokenEnds: DeadlineKind = {
   run: (context, { id }) => context.records(TOKENS).delete(id),
 };
 
-/** It changes with the secrets. Administrators can read their hashes anyway. */
-function markOf({ budget }: CommandContext, { nopass, passwords, tokens }: User): ByteString {
-  const secrets = [String(nopass), ...passwords, ...tokens].join(" ");
-  budget.hash(secrets.length);
-  return sha1(secrets);
+const secretsOf = ({ nopass, passwords, tokens }: User): string => [String(nopass), ...passwords, ...tokens].join(" ");
+
+/** It changes with the secrets. The hashes of passwords have a salt, so only servers and administrators know it. */
+export const markOf = (user: User): ByteString => sha1(secretsOf(user));
+
+function hasMark({ budget }: CommandContext, user: User, mark: ByteString): boolean {
+  budget.hash(secretsOf(user).length);
+  // Any client could compute the mark of a user that signs in only with a certificate.
+  return (user.nopass || user.passwords.length + user.tokens.length > 0) && markOf(user) === mark;
 }
 
 function readToken(context: CommandContext, hash: ByteString) {
@@ -56,8 +60,8 @@ export const tokenCommands: readonly CommandDefinition[] = [
     flags: ["write", "no-multi", "changes-no-keys"],
     keys: NO_KEYS,
     summary:
-      "The etcd server runs it for a user whose password it has checked. The token with this hash is then valid for five minutes. Fails unless `USER.REVISION` is still that of the check.",
-    syntax: "ETCD.SIGNIN sha256 users-revision",
+      "The etcd server runs it for a user whose password it has checked. The token with this hash is then valid for five minutes. The mark is a digest of the stored secrets that it has checked; the command fails if they have changed.",
+    syntax: "ETCD.SIGNIN sha256 mark",
     examples: [
       {
         run: `ETCD.SIGNIN ${HASH} 0`,
@@ -66,13 +70,13 @@ export const tokenCommands: readonly CommandDefinition[] = [
     ],
     run(context, args) {
       const words = new Words(args);
-      const [hash, revision, user] = [words.text(), words.integer(), context.users.read(context.user)];
+      const [hash, mark, user] = [words.text(), words.text(), context.users.read(context.user)];
       if (user === undefined || hash.length !== 64 || !/^[0-9a-f]+$/.test(hash)) throw errors.invalidToken();
-      if (revision !== context.users.revision) throw errors.usersChanged();
+      if (!hasMark(context, user, mark)) throw errors.usersChanged();
       const [records, before, endsAt] = [context.records(TOKENS), readToken(context, hash), context.start + TOKEN_MS];
       if (before !== undefined && before.owner !== user.id) throw errors.invalidToken();
       if (before !== undefined) records.clearDeadline(tokenEnds.name, hash, before.endsAt, user.id);
-      records.put(hash, u48(endsAt) + sized(user.name) + markOf(context, user), user.id, user.tenant);
+      records.put(hash, u48(endsAt) + sized(user.name) + mark, user.id, user.tenant);
       records.setDeadline(tokenEnds.name, hash, endsAt, user.id);
       return OK;
     },
@@ -83,14 +87,14 @@ export const tokenCommands: readonly CommandDefinition[] = [
     flags: ["readonly", "admin", "no-multi"],
     keys: NO_KEYS,
     summary:
-      "Returns the user of the token with this hash, the log time at which the token ends, and `USER.REVISION`. Null if the token is invalid.",
+      "Returns the user of the token with this hash, the log time at which the token ends, `USER.REVISION`, and the mark. Null if the token is invalid.",
     syntax: "ETCD.TOKEN sha256",
     examples: [{ run: `ETCD.TOKEN ${HASH}`, reply: "(nil)" }],
     run(context, [hash]) {
       const token = readToken(context, hash!);
       const user = token && context.users.read(token.name);
-      if (token === undefined || user?.id !== token.owner || markOf(context, user) !== token.mark) return NULL;
-      return array([bulk(user.name), integer(token.endsAt), integer(context.users.revision)]);
+      if (token === undefined || user?.id !== token.owner || !hasMark(context, user, token.mark)) return NULL;
+      return array([bulk(user.name), integer(token.endsAt), integer(context.users.revision), bulk(token.mark)]);
     },
   },
 ];

@@ -28,8 +28,8 @@ export interface Protocol {
   finish(last: Uint8Array | undefined, error: Status | undefined): void;
 }
 
-/** Memory of an open call besides its messages. */
-const CALL_BYTES = 6 * 1024;
+/** Memory of an open call besides its stream and its messages. */
+const CALL_BYTES = 4 * 1024;
 const MESSAGE_BYTES = 128;
 /** What the window of HTTP/2 and the buffer of the stream can hold while the call does not read. */
 const PAUSED_BYTES = 192 * 1024;
@@ -91,9 +91,18 @@ export class Call {
     return this.#waiting.length > 0;
   }
 
+  get #hasNext(): boolean {
+    return !this.isCongested && (this.hasRequest || this.#hasAllInput) && !this.isOver;
+  }
+
+  /** Resolves when `next` has its result at once. */
+  async arrived(): Promise<void> {
+    while (!this.#hasNext) await this.#changed();
+  }
+
   /** The next request; undefined after the last one. A client that does not read its responses must wait here. */
   async next<Request>(): Promise<Request | undefined> {
-    while (this.isCongested || !(this.hasRequest || this.#hasAllInput) || this.isOver) await this.#changed();
+    while (!this.#hasNext) await this.#changed();
     const bytes = this.#waiting.shift();
     this.hold(-this.#requestBytes);
     this.#requestBytes = bytes === undefined ? 0 : bytes.length + MESSAGE_BYTES;

@@ -4,11 +4,10 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Millis } from "@quorate/core";
 import { CommandError, type Reply } from "@quorate/machine";
 import { type Access, auditTo, Connection, clientCertificate, type Log, type RunningReplica } from "@quorate/server";
-import { errors } from "../module/errors.ts";
-import { TOKEN_MS } from "../module/tokens.ts";
+import { markOf, TOKEN_MS } from "../module/tokens.ts";
 import { itemsIn, numberIn, textIn } from "../replies.ts";
 import { bufferOf, bytesOfText } from "../wire/messages.ts";
-import { etcdError, type Status, statusOf } from "../wire/status.ts";
+import { etcdError, statusOf } from "../wire/status.ts";
 import type { Client } from "./clients.ts";
 
 /** A text is a `ByteString`. */
@@ -30,12 +29,12 @@ interface Token {
   readonly user: string;
   readonly endsAt: Millis;
   readonly usersRevision: number;
+  readonly mark: string;
   isExtending: boolean;
 }
 
 const IDLE_CONNECTIONS_MAX = 256;
 const TOKENS_MAX = 4096;
-const SIGN_IN_ATTEMPTS = 3;
 const [STALE, LINEARIZABLE] = [{ stale: true }, { stale: false }];
 
 const bytesOfWord = (word: Word): Uint8Array => (typeof word === "object" ? bufferOf(word) : bytesOfText(String(word)));
@@ -73,26 +72,20 @@ export class Callers {
 
   /** Returns a token. */
   async signIn(client: Client, user: string, password: string): Promise<string> {
-    const [token, replica] = [randomBytes(24).toString("base64url"), this.#replica];
-    for (let attempt = 1; ; attempt++) {
-      // Another replica may have acknowledged the user or its password a moment ago.
-      const revision = numberIn(await this.read(["USER.REVISION"]));
-      if (this.#access.open) throw etcdError("authDisabled");
-      const name = await this.#access.signIn(user, password).catch((error: unknown) => {
-        throw error instanceof CommandError ? statusOf(error.reply) : error;
-      });
-      if (name === undefined) {
-        auditTo(this.#log, { server: "etcd", remote: client.address })("a sign-in failed", { user: user.slice(0, 64) });
-        throw etcdError("wrongPassword");
-      }
-      try {
-        await this.#run(name, ["ETCD.SIGNIN", hashOf(token), revision]);
-        return token;
-      } catch (error) {
-        const isRace = (error as Status).message === statusOf(errors.usersChanged().reply).message;
-        if (!isRace || attempt === SIGN_IN_ATTEMPTS || replica.usersRevision === undefined) throw error;
-      }
+    // Another replica may have acknowledged the user or its password a moment ago.
+    await this.read(["USER.REVISION"]);
+    if (this.#access.open) throw etcdError("authDisabled");
+    const name = await this.#access.signIn(user, password).catch((error: unknown) => {
+      throw error instanceof CommandError ? statusOf(error.reply) : error;
+    });
+    const checked = name === undefined ? undefined : this.#access.permissionsOf(name)?.user;
+    if (checked === undefined) {
+      auditTo(this.#log, { server: "etcd", remote: client.address })("a sign-in failed", { user: user.slice(0, 64) });
+      throw etcdError("wrongPassword");
     }
+    const token = randomBytes(24).toString("base64url");
+    await this.#run(name, ["ETCD.SIGNIN", hashOf(token), markOf(checked)]);
+    return token;
   }
 
   /** A linearizable read with all permissions. */
@@ -157,20 +150,21 @@ export class Callers {
     if (token.endsAt - replica.now() < TOKEN_MS / 2 && !token.isExtending) {
       token.isExtending = true;
       const forget = (): boolean => this.#tokens.delete(text);
-      this.#run(token.user, ["ETCD.SIGNIN", hashOf(text), token.usersRevision]).then(forget, forget);
+      this.#run(token.user, ["ETCD.SIGNIN", hashOf(text), token.mark]).then(forget, forget);
     }
     return token.user;
   }
 
   async #readToken(text: string): Promise<Token | undefined> {
     this.#tokens.delete(text);
-    const [user, endsAt, usersRevision] = itemsIn(await this.read(["ETCD.TOKEN", hashOf(text)]));
+    const [user, endsAt, usersRevision, mark] = itemsIn(await this.read(["ETCD.TOKEN", hashOf(text)]));
     if (user === undefined || numberIn(endsAt) <= this.#replica.now()) return undefined;
     if (this.#tokens.size >= TOKENS_MAX) this.#tokens.clear();
     const token = {
       user: textIn(user),
       endsAt: numberIn(endsAt),
       usersRevision: numberIn(usersRevision),
+      mark: textIn(mark),
       isExtending: false,
     };
     this.#tokens.set(text, token);

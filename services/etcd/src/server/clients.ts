@@ -1,5 +1,5 @@
 // The connections of the server. At the limit of memory, the one that holds the most is closed. At the limit of connections, the one
-// that has been idle longest is.
+// that has been idle longest is. Clients that have not signed in have their own, smaller limit of memory, and are closed first.
 import type { Socket } from "node:net";
 import { ClientMemory, type MemoryUser, printAddress } from "@quorate/server";
 
@@ -8,6 +8,8 @@ export interface ClientLimits {
   /** For the calls, watches and unread responses of all clients. */
   readonly heldBytesMax: number;
 }
+
+const STRANGERS_SHARE = 1 / 8;
 
 export class Client implements MemoryUser {
   readonly id: number;
@@ -19,7 +21,7 @@ export class Client implements MemoryUser {
   lastMethod = "";
   lastCallAt: number = this.connectedAt;
   calls = 0;
-  readonly #memory: ClientMemory;
+  #memory: ClientMemory;
   readonly #onDisconnect: () => void;
   #bytes = 0;
   #isGone = false;
@@ -46,6 +48,17 @@ export class Client implements MemoryUser {
     if (!this.#isGone) this.#memory.reserve(this, (this.#bytes += bytes));
   }
 
+  isIn(memory: ClientMemory): boolean {
+    return this.#memory === memory;
+  }
+
+  moveTo(memory: ClientMemory): void {
+    if (this.isIn(memory)) return;
+    this.#memory.reserve(this, 0);
+    this.#memory = memory;
+    this.hold(0);
+  }
+
   /** At the limit of memory. */
   disconnect(): void {
     this.#onDisconnect();
@@ -62,6 +75,7 @@ export class Client implements MemoryUser {
 export class Clients {
   readonly #limits: ClientLimits;
   readonly #memory: ClientMemory;
+  readonly #strangers: ClientMemory;
   readonly #nextId: () => number;
   readonly #refused: (reason: string, client: string) => void;
   /** By address, because a secure socket is another object than its connection. */
@@ -70,6 +84,7 @@ export class Clients {
   constructor(limits: ClientLimits, nextId: () => number, refused: (reason: string, client: string) => void) {
     this.#limits = limits;
     this.#memory = new ClientMemory(limits.heldBytesMax);
+    this.#strangers = new ClientMemory(limits.heldBytesMax * STRANGERS_SHARE);
     this.#nextId = nextId;
     this.#refused = refused;
   }
@@ -83,7 +98,7 @@ export class Clients {
   }
 
   get heldBytes(): number {
-    return this.#memory.bytes;
+    return this.#memory.bytes + this.#strangers.bytes;
   }
 
   /** Closes the socket if there is no room for it. */
@@ -94,7 +109,7 @@ export class Clients {
       socket.destroy();
       return;
     }
-    const client = new Client(this.#nextId(), socket, this.#memory, () => this.#refused("memory", address));
+    const client = new Client(this.#nextId(), socket, this.#strangers, () => this.#refused("memory", address));
     const name = nameOf(socket);
     this.#open.set(name, client);
     socket.once("close", () => {
@@ -103,14 +118,25 @@ export class Clients {
     });
   }
 
+  /** The client has signed in, or need not. */
+  admit(client: Client): void {
+    client.moveTo(this.#memory);
+  }
+
   of(socket: Socket): Client | undefined {
     return this.#open.get(nameOf(socket));
   }
 
   #closeIdlest(): boolean {
     let idlest: readonly [string, Client] | undefined;
-    for (const entry of this.#open)
-      if (entry[1].calls === 0 && entry[1].lastCallAt < (idlest?.[1].lastCallAt ?? Infinity)) idlest = entry;
+    for (const entry of this.#open) {
+      const [, client] = entry;
+      const isStranger = client.isIn(this.#strangers);
+      if (isStranger || (client.calls === 0 && client.lastCallAt < (idlest?.[1].lastCallAt ?? Infinity)))
+        idlest = entry;
+      // It is the oldest one.
+      if (isStranger) break;
+    }
     idlest?.[1].close();
     return idlest !== undefined && this.#open.delete(idlest[0]);
   }

@@ -8,7 +8,6 @@ import { bytesOfText, type Int64, numberOf } from "../wire/messages.ts";
 import { etcdError, Status } from "../wire/status.ts";
 import { type Context, type Handler, revisionOf, withRequest } from "./handler.ts";
 import { readInSlices } from "./slices.ts";
-import { keepSignedIn } from "./watch.ts";
 
 /** The version of the API. Kubernetes chooses its features by it. */
 export const ETCD_VERSION = "3.7.0";
@@ -94,7 +93,6 @@ async function hash({ revision: wanted }: { readonly revision: Int64 }, context:
 async function snapshot(_: unknown, context: Context): Promise<object> {
   const { call, server } = context;
   checkAdministrator(context);
-  keepSignedIn(context);
   const backup = server.replica.backup();
   if (backup === undefined) throw new Status("UNAVAILABLE", "this replica has no data that it trusts; use another one");
   const digest = createHash("sha256");

@@ -30,7 +30,7 @@ import { CLUSTER, ETCD_VERSION } from "./cluster.ts";
 import { Counts } from "./counts.ts";
 import { Gateway, type HttpExchange, sendError, sendJson } from "./gateway.ts";
 import { Grpc, refuseStream } from "./grpc.ts";
-import { type Handler, readStale, type ServerParts, statusNumber } from "./handler.ts";
+import { type Handler, keepSignedIn, readStale, type ServerParts, statusNumber } from "./handler.ts";
 import { KV } from "./kv.ts";
 import { LEASES } from "./leases.ts";
 import { Listener, type Request } from "./listener.ts";
@@ -244,10 +244,15 @@ class EtcdServer implements ClientServer {
       if (this.#closing !== undefined) throw etcdError("stopped");
       if (needsLeader && this.#checksWithoutQuorum >= CHECKS_WITHOUT_QUORUM && !server.replica.ready().ready)
         throw etcdError("noQuorum");
+      if (server.access.open || server.access.anonymous !== undefined) this.#clients.admit(client);
+      // A client can delay its request until its token has ended, or its user has another password.
+      await call.arrived();
       if (name === "Authenticate") call.finish(undefined, await authenticate(server, call));
       else {
-        const caller = await server.callers.identify(client, headers);
-        call.finish(undefined, await HANDLERS[name]!({ server, call, caller }));
+        const context = { server, call, caller: await server.callers.identify(client, headers) };
+        this.#clients.admit(client);
+        if (isLasting) keepSignedIn(context);
+        call.finish(undefined, await HANDLERS[name]!(context));
       }
     } catch (error) {
       const status = error instanceof Status ? error : this.#reportDefect(error, name);

@@ -1,11 +1,11 @@
 // What the handlers of methods get.
 
-import { locatedWords, type Reply } from "@quorate/machine";
+import { CommandError, locatedWords, type Reply } from "@quorate/machine";
 import type { Access, MemberUrls, RunningReplica } from "@quorate/server";
 import { fieldIn, type KeyValue, numberIn } from "../replies.ts";
 import type { Watches } from "../watch/watches.ts";
 import { bytesOfText } from "../wire/messages.ts";
-import { Status } from "../wire/status.ts";
+import { Status, statusOf } from "../wire/status.ts";
 import type { Call } from "./call.ts";
 import type { Caller, Callers } from "./callers.ts";
 import type { Counts } from "./counts.ts";
@@ -40,6 +40,18 @@ export const withRequest =
     if (request === undefined) throw new Status("INVALID", "the call has no request; send one");
     return await handle(request, context);
   };
+
+/** Counts a call that can last as a connection of its tenant, and ends it when its user loses a secret or a permission. */
+export function keepSignedIn({ call, caller, server: { access } }: Context): void {
+  try {
+    call.onOver(access.connect(caller.user));
+  } catch (error) {
+    throw error instanceof CommandError ? statusOf(error.reply) : error;
+  }
+  // With this code, clients sign in again and continue.
+  const revoked = (): void => call.finish(new Status("UNAVAILABLE", "the user was removed or changed; sign in again"));
+  call.onOver(access.onRevoked(caller.user, revoked));
+}
 
 export const messageOf = (found: KeyValue): object => ({
   ...found,

@@ -34,6 +34,8 @@ const ALPN = { ALPNProtocols: ["h2", "http/1.1"] };
 const HANDSHAKE_MS = 10_000;
 const KEEP_ALIVE_MS = 30_000;
 const HEADERS_BYTES_MAX = 16 * 1024;
+/** Memory of an open stream besides its headers. */
+const STREAM_BYTES = 4 * 1024;
 const JSON_TYPE = "application/json";
 
 const HTTP2_OPTIONS = {
@@ -133,17 +135,23 @@ export class Listener {
     session.once("close", () => this.#sessions.delete(session));
     session.on("error", ignore);
     session.once("remoteSettings", () => session.destroyed || session.setLocalWindowSize(CONNECTION_WINDOW_BYTES));
-    session.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
-      stream.on("error", ignore);
-      const request = { client, method: String(headers[":method"]), path: pathOf(String(headers[":path"])), headers };
-      if (headers["content-type"]?.startsWith("application/grpc") === true) return onGrpc(request, stream);
-      const begin = (status: number): boolean => {
-        if (stream.closed || stream.destroyed) return false;
-        stream.respond({ ":status": status, "content-type": JSON_TYPE });
-        return true;
-      };
-      const host = String(headers[":authority"] ?? headers.host);
-      onHttp({ ...request, headers: { ...headers, host } }, { input: stream, output: stream, begin });
-    });
+    session.on(
+      "stream",
+      (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, _: number, raw: readonly string[]) => {
+        // A client can keep any stream open, and repeat large headers with a few bytes.
+        const bytes = raw.reduce((sum, text) => sum + 2 * text.length, STREAM_BYTES);
+        stream.on("error", ignore).on("close", () => client.hold(-bytes));
+        client.hold(bytes);
+        const request = { client, method: String(headers[":method"]), path: pathOf(String(headers[":path"])), headers };
+        if (headers["content-type"]?.startsWith("application/grpc") === true) return onGrpc(request, stream);
+        const begin = (status: number): boolean => {
+          if (stream.closed || stream.destroyed) return false;
+          stream.respond({ ":status": status, "content-type": JSON_TYPE });
+          return true;
+        };
+        const host = String(headers[":authority"] ?? headers.host);
+        onHttp({ ...request, headers: { ...headers, host } }, { input: stream, output: stream, begin });
+      },
+    );
   }
 }

@@ -9,7 +9,6 @@ import { bytesOfText, type Int64, textOfBytes } from "../wire/messages.ts";
 import { etcdError, Status, statusOf } from "../wire/status.ts";
 import type { Word } from "./callers.ts";
 import { type Context, type Handler, messageOf, withRequest } from "./handler.ts";
-import { keepSignedIn } from "./watch.ts";
 
 interface Contender {
   readonly name: Uint8Array;
@@ -71,20 +70,15 @@ async function nextEvents(context: Context, range: KeyRange, start: number): Pro
 /** Resolves when the contender is first. A contender that does not get there removes its key. */
 async function contend({ lease: given, name, value }: Contender, context: Context, setsValue: boolean) {
   const { call, caller } = context;
-  keepSignedIn(context);
   const granted = given.toString() === NO_LEASE ? itemsIn(await caller.run(["ETCD.GRANT", DEFAULT_TTL]))[1] : undefined;
   const lease = granted === undefined ? given.toString() : textIn(granted);
   const key = contendersOf(name).from + BigInt(lease).toString(16);
-  const put = ["PUT", key, setsValue ? value : "", "LEASE", lease];
-  const isNew = clause("IF", key, "CREATE", "=", 0);
-  const words = ["ETCD.TXN", ...isNew, ...clause("THEN", ...put), ...clause("ELSE", "RANGE", key)];
-  const [revision, , replies] = itemsIn(await caller.run(words));
-  const before = firstIn(itemsIn(replies)[0]).found;
+  // A client may repeat its call on another replica. The new write keeps the earlier call from removing the key.
+  const put = ["ETCD.PUT", key, setsValue ? value : "", "LEASE", lease, "PREVIOUS"];
+  const [revision, previous] = itemsIn(await caller.run(put));
+  const before = keyValueIn(previous);
   const created = before?.createRevision ?? numberIn(revision);
-  const isOwn = clause("IF", key, "CREATE", "=", created);
   try {
-    if (setsValue && before !== undefined && before.value !== textOfBytes(value))
-      await caller.run(["ETCD.TXN", ...isOwn, ...clause("THEN", ...put)]);
     for (;;) {
       const { found, revision: at } = await findFirst(context, name, "DESCEND", "MAXCREATE", created - 1, "KEYSONLY");
       if (found === undefined) break;
@@ -96,8 +90,8 @@ async function contend({ lease: given, name, value }: Contender, context: Contex
     return { key: bytesOfText(key), lease, created, revision: own.revision };
   } catch (error) {
     // The key of an earlier call stays, because that call may hold the lock.
-    if (before === undefined)
-      await caller.run(["ETCD.TXN", ...isOwn, ...clause("THEN", "DELETE", key)]).catch(() => {});
+    const removal = ["ETCD.TXN", ...clause("IF", key, "MOD", "=", created), ...clause("THEN", "DELETE", key)];
+    if (before === undefined) await caller.run(removal).catch(() => {});
     throw error;
   }
 }
@@ -119,7 +113,6 @@ async function observe({ name }: Contender, context: Context): Promise<never> {
     call.send({ header: server.header(revision), kv: messageOf(leader) });
     await call.drained();
   };
-  keepSignedIn(context);
   for (;;) {
     const { found, revision } = await findFirst(context, name, "ASCEND");
     if (found !== undefined) await send(revision, found);

@@ -1,11 +1,10 @@
 // The Watch service: one stream of requests and responses for any number of watches.
-import { CommandError } from "@quorate/machine";
 import { isEmpty, rangeOf, UNBOUNDED } from "../module/key-range.ts";
 import { shortBound } from "../module/words.ts";
 import { itemsIn, numberIn } from "../replies.ts";
 import { openingWords, type Sink, type WatchEvent, type WatchStream } from "../watch/watches.ts";
 import { numberOf, textOfBytes, type WatchCreateMessage, type WatchMessage } from "../wire/messages.ts";
-import { CODES, etcdError, Status, statusOf } from "../wire/status.ts";
+import { CODES, etcdError, type Status, statusOf } from "../wire/status.ts";
 import type { Client } from "./clients.ts";
 import { type Context, messageOf } from "./handler.ts";
 
@@ -33,18 +32,6 @@ export async function watch(context: Context): Promise<never> {
   return await call.unlessOver(new Promise<never>(() => {}));
 }
 
-/** Counts a call that waits as a connection of its tenant, and ends it when its user loses a secret or a permission. */
-export function keepSignedIn({ call, caller, server: { access } }: Context): void {
-  try {
-    call.onOver(access.connect(caller.user));
-  } catch (error) {
-    throw error instanceof CommandError ? statusOf(error.reply) : error;
-  }
-  // With this code, clients sign in again and continue.
-  const revoked = (): void => call.finish(new Status("UNAVAILABLE", "the user was removed or changed; sign in again"));
-  call.onOver(access.onRevoked(caller.user, revoked));
-}
-
 export class ClientStream implements Sink<Uint8Array> {
   readonly user: string;
   readonly tenant: number;
@@ -63,7 +50,6 @@ export class ClientStream implements Sink<Uint8Array> {
     const { call, caller, server } = (this.#context = context);
     ({ user: this.user, tenant: this.tenant } = caller);
     ({ format: this.format, client: this.client } = call);
-    keepSignedIn(context);
     const stream = (this.#stream = server.watches.open(this));
     call.onOver(stream.close);
     call.onDrained(stream.resume);

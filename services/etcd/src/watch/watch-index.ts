@@ -10,6 +10,11 @@ interface Touch {
   highest: ByteString;
 }
 
+/** Each changed key is looked up once for each length of a prefix. */
+const PREFIX_BYTES_MAX = 128;
+
+const indexedPrefix = (range: KeyRange): ByteString => prefixOf(range).slice(0, PREFIX_BYTES_MAX);
+
 export class WatchIndex<Watch extends { readonly range: KeyRange }> {
   readonly #byPrefix = new ByteMap<Set<Watch>>();
   /** The number of prefixes of each length. */
@@ -20,7 +25,7 @@ export class WatchIndex<Watch extends { readonly range: KeyRange }> {
   }
 
   add(watch: Watch): void {
-    const prefix = prefixOf(watch.range);
+    const prefix = indexedPrefix(watch.range);
     const watches = this.#byPrefix.get(prefix);
     if (watches !== undefined) watches.add(watch);
     else {
@@ -30,7 +35,7 @@ export class WatchIndex<Watch extends { readonly range: KeyRange }> {
   }
 
   delete(watch: Watch): void {
-    const prefix = prefixOf(watch.range);
+    const prefix = indexedPrefix(watch.range);
     const watches = this.#byPrefix.get(prefix);
     if (watches?.delete(watch) !== true || watches.size > 0) return;
     this.#byPrefix.delete(prefix);

@@ -279,7 +279,10 @@ export class Watches {
     if (page === undefined) this.#stalled.add(stream);
     else if (typeof page === "string" || page.events === undefined) {
       this.#remove(watch);
-      sink.ended(id, typeof page === "string" ? { error: page } : { compacted: page.compacted });
+      sink.ended(
+        id,
+        typeof page === "string" ? { error: page } : { compacted: Math.max(page.compacted, watch.next + 1) },
+      );
     } else {
       [watch.next, watch.skipped] = [page.next, page.skipped];
       for (const events of page.events) sink.add(events);

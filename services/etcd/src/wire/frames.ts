@@ -40,12 +40,16 @@ export class Collector {
 
   /** Never writes the returned bytes again. */
   take(length: number): Buffer {
-    const taken = this.#buffer.subarray(0, length);
+    const [taken, rest] = [this.#buffer.subarray(0, length), this.#buffer.subarray(length, this.#length)];
     this.#length -= length;
-    this.#buffer = this.#length === 0 ? EMPTY : this.#buffer.subarray(length);
-    return taken;
+    this.#buffer = this.#length === 0 ? EMPTY : detached(rest);
+    return detached(taken);
   }
 }
+
+/** A small part of a large buffer would keep all of it in memory. */
+const detached = (part: Buffer): Buffer =>
+  part.buffer.byteLength > 2 * part.length + Buffer.poolSize ? Buffer.from(part) : part;
 
 const EMPTY = Buffer.alloc(0);
 

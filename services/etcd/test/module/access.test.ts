@@ -1,3 +1,4 @@
+import { sha1 } from "@quorate/machine";
 import { describe, expect, it } from "vitest";
 import { EtcdDriver, HASH } from "./driver.ts";
 
@@ -106,9 +107,10 @@ describe("the rules of users", () => {
 
 describe("tokens", () => {
   const TOKEN = "ab".repeat(32);
+  const MARK = sha1(`false ${HASH}`);
   const signedIn = (): EtcdDriver => {
     const driver = withUsers();
-    driver.must("app", `ETCD.SIGNIN ${TOKEN} 2`);
+    driver.must("app", `ETCD.SIGNIN ${TOKEN} ${MARK}`);
     expect(driver.cli(`ETCD.TOKEN ${TOKEN}`)).toContain('"app"');
     return driver;
   };
@@ -131,8 +133,14 @@ describe("tokens", () => {
 
   it("a check of a password that has changed since gives no token, and no user takes the token of another", () => {
     const driver = signedIn();
-    expect(driver.as("app", `ETCD.SIGNIN ${"cd".repeat(32)} 1`)).toContain("revision of auth store is old");
-    expect(driver.as("root", `ETCD.SIGNIN ${TOKEN} 2`)).toContain("(error)");
+    expect(driver.as("root", `ETCD.SIGNIN ${TOKEN} ${MARK}`)).toContain("(error) INVALID give");
+    driver.must("root", `USER.SET app NOPASSWORDS HASH ${HASH}x`);
+    expect(driver.as("app", `ETCD.SIGNIN ${"cd".repeat(32)} ${MARK}`)).toContain("revision of auth store is old");
+  });
+
+  it("a user without a secret gets no token, which would outlast its certificate", () => {
+    const driver = withUsers("USER.SET app NOPASSWORDS");
+    expect(driver.as("app", `ETCD.SIGNIN ${TOKEN} ${sha1("false")}`)).toContain("(error)");
   });
 });
 

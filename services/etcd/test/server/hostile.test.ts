@@ -5,9 +5,10 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { atEnd, scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { frameHead } from "../../src/wire/frames.ts";
+import type { ClientLimits } from "../../src/server/clients.ts";
+import { FrameSplitter, frameHead } from "../../src/wire/frames.ts";
 import { METHODS } from "../../src/wire/schema.ts";
-import { EVERYTHING } from "../client.ts";
+import { EVERYTHING, TestClient } from "../client.ts";
 import { putsOf } from "../model.ts";
 import { openServer } from "./open-server.ts";
 
@@ -25,10 +26,12 @@ function sessionOf({ url }: Opened): ClientHttp2Session {
   return session;
 }
 
-const streamOf = (session: ClientHttp2Session, method: string) =>
-  session
-    .request({ ":method": "POST", ":path": METHODS.get(method)?.path ?? method, "content-type": "application/grpc" })
+function streamOf(session: ClientHttp2Session, method: string, headers: object = {}) {
+  const path = METHODS.get(method)?.path ?? method;
+  return session
+    .request({ ":method": "POST", ":path": path, "content-type": "application/grpc", ...headers })
     .on("error", ignore);
+}
 
 /** Resolves with the status, or when the stream has closed without one. */
 function statusOf(session: ClientHttp2Session, method: string, bytes: Uint8Array): Promise<unknown> {
@@ -173,4 +176,67 @@ it("at the limit of connections, a new one replaces an idle one, and never one w
     await Promise.all([statusOf(sessionOf(opened), "Put", encoded("Put", { key: Buffer.from("a") })), closed(idle)]),
   ).toContain("0");
   expect((await watch.next()).events).toHaveLength(1);
+});
+
+it("a short message, and the start of the next one, do not keep the buffer of a long message", () => {
+  const splitter = new FrameSplitter(2 ** 21);
+  const [long, short] = [2 ** 20, 10].map((length) => framed(Buffer.alloc(length)));
+  const [, second] = splitter.push(Buffer.concat([long!, short!, short!.subarray(0, 1)]));
+  const [third] = splitter.push(short!.subarray(1));
+  for (const message of [second!, third!]) expect(message.buffer.byteLength).toBeLessThanOrEqual(Buffer.poolSize);
+});
+
+/** A server that needs a sign-in, with a client of root. */
+async function closedServer(limits: Partial<ClientLimits> = {}) {
+  const opened = await openServer({ limits });
+  const user = { name: "root", password: "secret" };
+  await opened.client.call("UserAdd", user);
+  await opened.client.call("UserGrantRole", { user: "root", role: "root" });
+  await opened.client.call("AuthEnable");
+  const signIn = () => TestClient.connect(opened.url, { user });
+  return { ...opened, signIn, root: await signIn() };
+}
+
+it.each([
+  ["streams that need no sign-in", 200, { ":path": "/livez" }],
+  ["streams with large headers", 20, { ":path": "/livez", pad: Array(4).fill("x".repeat(3900)) }],
+])("%s count, and only the client without a sign-in is disconnected for them", async (_, count, headers) => {
+  const opened = await closedServer({ heldBytesMax: 4_000_000 });
+  const stream = await opened.root.watch({ key: "a" });
+  // They hold more than the other client ever does.
+  for (let at = 0; at < 1000; at++) stream.send({ create_request: { key: `w${at}` } });
+  for (let at = 0; at < 1000; at++) await stream.next();
+  const session = sessionOf(opened);
+  for (let at = 0; at < count; at++) session.request(headers, { endStream: false }).on("error", ignore).resume();
+  await closed(session);
+  await opened.root.put("a");
+  expect((await stream.next()).events).toHaveLength(1);
+});
+
+it("clients without a sign-in give way at the limit of connections, also with open calls", async () => {
+  const opened = await closedServer({ connectionsMax: 4 });
+  await opened.root.put("a");
+  for (let count = 1; count <= 2; count++) {
+    streamOf(sessionOf(opened), "Authenticate");
+    await expect.poll(() => opened.metric("calls")).toBe(count);
+  }
+  await (await opened.signIn()).put("b");
+  await opened.root.put("c");
+});
+
+it("a late request, and a stream of renewals, end with the password of their user", async () => {
+  const opened = await closedServer();
+  const { root } = opened;
+  const session = sessionOf(opened);
+  const late = ["Put", "Snapshot"].map((method) => streamOf(session, method, root.raw.headers));
+  const { ID } = await root.call("LeaseGrant", { TTL: 60 });
+  const renewals = root.open("LeaseKeepAlive", { ID });
+  await renewals.next();
+  await expect.poll(() => opened.metric("calls")).toBe(3);
+  await root.call("UserChangePassword", { name: "root", password: "new" });
+  await expect(renewals.next()).rejects.toThrow(/sign in again/);
+  for (const stream of late) {
+    const [{ "grpc-status": status }] = await once(stream.end(encoded("Put", ALL)), "response");
+    expect(status).toBe("16");
+  }
 });

@@ -46,3 +46,16 @@ it("an observer sees each leader and each proclaimed value, and a former leader 
   expect([await seen(), await seen(), await seen(), (await second).leader.key]).toEqual(["x", "y", "two", "e/b"]);
   expect((await client.attempt("Proclaim", { leader, value: "z" })).message).toBe("election: not leader");
 });
+
+it("a call that gives up leaves the key of a repeated call with the same lease", async () => {
+  const { client, contenders, metric } = await withLeases();
+  const { key } = await client.call("Lock", { name: "job", lease: 10 });
+  const first = client.open("Lock", { name: "job", lease: 11 }, true);
+  await contenders(2);
+  const repeated = client.call("Lock", { name: "job", lease: 11 });
+  await expect.poll(() => metric("revision")).toBe(4);
+  first.cancel();
+  await expect.poll(() => metric("calls")).toBe(1);
+  await client.call("Unlock", { key });
+  expect((await repeated).key).toBe("job/b");
+});

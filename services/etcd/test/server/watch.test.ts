@@ -72,3 +72,13 @@ it("without a quorum, only the streams that ask for a leader end", async () => {
   await demanding.put("a");
   expect(await eventsOf(staying, 1)).toHaveLength(1);
 });
+
+it("a watch from the revision of an import is refused, because the import has none of its events", async () => {
+  const { client, run } = await openServer();
+  for (const step of ["BEGIN 900", "KEYS 1 color red 850 900 3 0", "END 1"]) await run(`ETCD.IMPORT ${step}`);
+  const watchFrom = (revision: number) => client.watch({ key: "color", start_revision: revision, prev_kv: true });
+  const [refused, next] = [await watchFrom(900), await watchFrom(901)];
+  await client.put("color", "blue");
+  expect(await refused.next()).toMatchObject({ canceled: true, compact_revision: "901" });
+  expect((await next.next()).events).toMatchObject([{ kv: { value: "blue" }, prev_kv: { value: "red" } }]);
+});
