@@ -76,6 +76,9 @@ it("a request of many small fields is refused before it becomes objects", async 
   const nested = { success: Array(40).fill({ requestTxn: { success: Array(40).fill(inner) } }) };
   const refusal = expect.stringMatching(/more than 8192 fields/);
   await expect(opened.client.raw.call("Txn", nested)).rejects.toMatchObject({ message: refusal });
+  // The field 15, which no message has.
+  const [session, unknown] = [sessionOf(opened), framed(Buffer.alloc(20_000, Buffer.from([8 * 15, 0])))];
+  for (const method of METHODS.keys()) expect(await statusOf(session, method, unknown), method).toBe("3");
   const { responses } = opened.client.raw.open("Watch", { createRequest: { ...ALL, filters: Array(10_000).fill(0) } });
   await expect(responses.next()).rejects.toMatchObject({ message: refusal });
   for (const body of [`{"compare":[${Array(20_000).fill("{}")}]}`, `{"a":${"[".repeat(20_000)}`]) {
@@ -224,15 +227,17 @@ it("clients without a sign-in give way at the limit of connections, also with op
   await opened.root.put("c");
 });
 
-it("a late request, and a stream of renewals, end with the password of their user", async () => {
+it("a late request of any method, and a stream of renewals, end with the password of their user", async () => {
   const opened = await closedServer();
   const { root } = opened;
   const session = sessionOf(opened);
-  const late = ["Put", "Snapshot"].map((method) => streamOf(session, method, root.raw.headers));
+  const late = [...METHODS.keys()]
+    .filter((method) => method !== "Authenticate")
+    .map((method) => streamOf(session, method, root.raw.headers));
   const { ID } = await root.call("LeaseGrant", { TTL: 60 });
   const renewals = root.open("LeaseKeepAlive", { ID });
   await renewals.next();
-  await expect.poll(() => opened.metric("calls")).toBe(3);
+  await expect.poll(() => opened.metric("calls")).toBe(late.length + 1);
   await root.call("UserChangePassword", { name: "root", password: "new" });
   await expect(renewals.next()).rejects.toThrow(/sign in again/);
   for (const stream of late) {
