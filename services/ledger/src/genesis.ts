@@ -87,7 +87,7 @@ function schema() {
   });
   const stake = z.strictObject({
     owner: address,
-    seats: z.int().min(SEATS_MIN).max(MEMBERS_MAX).default(21),
+    seats: z.int().min(SEATS_MIN).max(MEMBERS_MAX).default(19),
     isLottery: z.boolean().default(false),
     requiresApproval: z.boolean().default(true),
     periodSeconds: seconds(1).default(DAY),

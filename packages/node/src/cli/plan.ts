@@ -77,7 +77,7 @@ Examples:
     .action(async ({ attacker, candidates, json, ...options }) => {
       if (attacker === undefined && candidates !== undefined) throw new UsageError("--candidates needs --attacker");
       if (attacker !== undefined) {
-        const takeover = planTakeover({ percent: attacker, honest: candidates ?? 80, seats: options.members ?? 21 });
+        const takeover = planTakeover({ percent: attacker, honest: candidates ?? 80, seats: options.members ?? 19 });
         context.stdout(json ? `${JSON.stringify(takeover)}\n` : printTakeover(takeover));
         return;
       }
