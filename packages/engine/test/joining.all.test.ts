@@ -1,6 +1,6 @@
 // Busy members sign the proposals of a round together. Simulated turns take no time, so each one reports a fixed duration.
 import { encodeCommand, encodeUtf8 } from "@quorate/core";
-import { World } from "@quorate/sim";
+import { randomScenario, runScenario, World } from "@quorate/sim";
 import { afterEach, expect, it, vi } from "vitest";
 import { Pace } from "../src/propose/pace.ts";
 import { committeeOf } from "./committee.ts";
@@ -18,11 +18,15 @@ const COMMAND = encodeCommand({
 
 afterEach(() => void vi.restoreAllMocks());
 
+function workInEachTurn(ms: number): void {
+  vi.spyOn(Pace.prototype, "measuredTurn").mockImplementation(function (this: Pace) {
+    this.workedMs += ms;
+  });
+}
+
 /** The mean checks of a member and the latency, for a lone write. */
 function loneWrites(turnMs: number, slowFactor: number) {
-  vi.spyOn(Pace.prototype, "measuredTurn").mockImplementation(function (this: Pace) {
-    this.workedMs += turnMs;
-  });
+  workInEachTurn(turnMs);
   const world = new World({
     seed: 1,
     committee: committeeOf(MEMBERS, 0, 3),
@@ -55,3 +59,15 @@ it.each([3, 20])(
     expect(loneWrites(1, factor).latencyMs).toBeLessThan(1.1 * loneWrites(0, factor).latencyMs);
   },
 );
+
+// With a wait that work could extend without end, these seeds made no progress.
+it.each([
+  [23, 5],
+  [64, 1],
+  [134, 5],
+  [243, 0.3],
+  [279, 0.3],
+])("busy members make progress after the faults of seed %i, with %d ms of work in a turn", (seed, turnMs) => {
+  workInEachTurn(turnMs);
+  expect(runScenario(randomScenario(seed, { rounds: 40 }), { seed }).reasons).toEqual([]);
+});

@@ -8,6 +8,8 @@ import type { EpochCore } from "../core.ts";
 /** A member with less work in the round does not wait. Each further millisecond of work allows `WORK_FACTOR` of waiting. */
 const BUSY_MS = 2;
 const WORK_FACTOR = 16;
+/** From the first proposal of the round. Work during the wait extends the wait, and a lost proposal is sent again only after it. */
+const WAIT_MS_MAX = 1000;
 /** After the proposals of a quorum, the others get this share of the time that the round has taken. Later ones are late. */
 const LATE_SHARE = 1 / 3;
 /** A member that was late so often in a row is slow. No member waits for it until it is in time again. */
@@ -46,7 +48,8 @@ export class Joining {
   until(since: Millis, now: Millis, signedRound: (member: AuthorIndex) => Round): Millis {
     const { committee, dag, own, pace, self } = this.#core;
     const round = this.#round;
-    if (dag.top !== round) return since;
+    // A member cannot join while its older proposal lacks signatures.
+    if (dag.top !== round || (own.proposed?.round ?? round) < round) return since;
     let [stake, isExpected] = [0, false];
     for (let member = 0; member < dag.members; member++) {
       const head = dag.headRound(member);
@@ -57,8 +60,8 @@ export class Joining {
     }
     if (stake >= committee.thresholds.quorum)
       this.#lateAt = Math.min(this.#lateAt, now + LATE_SHARE * (now - this.#beganAt));
-    return isExpected
-      ? Math.min(this.#lateAt, since + WORK_FACTOR * (pace.workedMs - this.#workedMs - BUSY_MS))
-      : since;
+    if (!isExpected) return since;
+    const busyUntil = since + WORK_FACTOR * (pace.workedMs - this.#workedMs - BUSY_MS);
+    return Math.min(this.#lateAt, busyUntil, this.#beganAt + WAIT_MS_MAX);
   }
 }
