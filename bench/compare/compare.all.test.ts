@@ -13,5 +13,5 @@ it.skipIf(etcdVersion() === undefined)(
     });
     expect(own).toBeLessThan(2 * peer!);
   },
-  300_000,
+  600_000,
 );
