@@ -51,10 +51,20 @@ it("each old balance and slot equals the value of its time, also after a restart
   expect(() => ledger.balance(CAROL, states.length)).toThrow("header not found");
 });
 
-it("a call at an old block fits into a small query after many later blocks", () => {
-  const ledger = new LedgerDriver({}, { config: { stepsPerQuery: 300 } });
-  while (ledger.height < 100) ledger.send(ledger.alice.sign({ to: COUNTER }));
-  expect(ledger.rpc("eth_call", { to: COUNTER }, "0x2")).toBe(word(3));
+it("a call at an old block needs no more steps after many later blocks", () => {
+  const fits = (stepsPerQuery: number, height: number): boolean => {
+    const ledger = new LedgerDriver({}, { config: { stepsPerQuery } });
+    while (ledger.height < height) ledger.send(ledger.alice.sign({ to: COUNTER }));
+    const reply = ledger.query(["ETH.QUERY", "eth_call", JSON.stringify([{ to: COUNTER }, "0x2"])]);
+    return "value" in reply && reply.value === `"${word(3)}"`;
+  };
+  let [low, high] = [100, 1000];
+  while (high - low > 1) {
+    const middle = (low + high) >> 1;
+    if (fits(middle, 3)) high = middle;
+    else low = middle;
+  }
+  expect([fits(low, 100), fits(high, 100)]).toEqual([false, true]);
 });
 
 it("historyBytes removes the old values with their block", () => {
