@@ -67,7 +67,9 @@ export function statePage(ledger: Ledger, state: Accounts, cursor: unknown): Sta
     if (key.startsWith(ACCOUNTS)) accounts.push(...entriesOf(ledger, state, address));
     else {
       const slot = numberOf(key.slice(slotsKey(address).length + 1));
-      const value = state.slot(address, slot);
+      // An import can give storage to an empty account. A transaction then removes the account, but not these records.
+      const exists = accounts.at(-1)?.address === address || state.account(address) !== undefined;
+      const value = exists ? state.slot(address, slot) : 0n;
       if (value !== 0n && accounts.at(-1)?.address !== address) accounts.push({ address, storage: {} });
       if (value !== 0n) accounts.at(-1)!.storage[hexOf(packWord(slot))] = hexOf(packWord(value));
     }

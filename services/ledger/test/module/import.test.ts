@@ -109,6 +109,17 @@ it.runIf(atScale("all"))("a ledger takes only the next chunk of its dump, and th
   expect(() => readSettings(ledgerOf([], { importHash: links[0] }))).toThrow("exactly the state of its dump");
 });
 
+it("the pages of the state give no slot of a removed account to another account", () => {
+  const dump = dumpOf(JSON.stringify({ alloc: { [STORE]: { balance: "0", storage: { "0x1": "0x2" } } } }));
+  const ledger = new LedgerDriver({ allocations: {}, importHash: dump.links[0] });
+  ledger.run("ETH.IMPORT", [...dump.chunks()][0]!, dump.links[1]!);
+  ledger.send(ledger.alice.sign({ to: STORE }));
+  expect([0, 1].map((block) => ledger.rpc("quorate_getState", block).accounts)).toMatchObject([
+    [{ address: STORE, storage: { [word(1)]: word(2) } }],
+    [{ address: ALICE }],
+  ]);
+});
+
 describe("settings for contracts of other chains", () => {
   it("a genesis raises the limits of code and gas", () => {
     const results = [{}, { codeBytesMax: 100_000, transactionGasMax: 2 ** 25 }].map((settings) => {
