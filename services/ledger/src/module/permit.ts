@@ -1,4 +1,4 @@
-// ETH.PERMIT: admits or blocks an account. It needs a vote of the operators in each mode, so one member alone cannot do it.
+// ETH.PERMIT: admits or blocks an account. It needs a vote of the operators in each mode.
 import { OPERATORS_PANEL } from "@quorate/core";
 import { type Arguments, isApprovedBy, OK, type Reply, syntaxError, word } from "@quorate/machine";
 import { errors } from "./errors.ts";
