@@ -52,7 +52,7 @@ export function execute(
 
   const spent = gas - frame.gas;
   const gasUsed = Math.max(spent - Math.min(journal.gas.refund, Math.floor(spent / 5)), least.floor);
-  origin.balance += BigInt(gas - gasUsed) * gasPrice;
+  journal.addBalance(origin, BigInt(gas - gasUsed) * gasPrice);
   journal.addBalance(coinbase, BigInt(gasUsed) * (gasPrice - block.baseFee));
   meter.report();
   const [status, output, { logs }, { steps }] = [frame.status!, frame.output, journal, meter];

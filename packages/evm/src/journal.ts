@@ -1,5 +1,5 @@
 // The state during one transaction. Nothing reaches the host before the end, and each change can be undone.
-import { type Address, type Hex, keccak, toHex } from "./bytes.ts";
+import { type Address, type Hex, keccak, toHex, WORD_MAX } from "./bytes.ts";
 import { Code, NO_CODE } from "./code.ts";
 import type { Account, Changes, Log, WorldState } from "./host.ts";
 import type { Meter } from "./meter.ts";
@@ -130,8 +130,9 @@ export class Journal {
     return account.nonce > 0n || account.codeHash !== undefined || this.#state.hasStorage?.(account.address) === true;
   }
 
+  /** Only the overrides of a simulation can make a balance wrap. A longer one would reach the stack. */
   addBalance(account: OpenAccount, amount: bigint): void {
-    this.set(account, "balance", account.balance + amount);
+    this.set(account, "balance", (account.balance + amount) & WORD_MAX);
     this.set(account, "isTouched", true);
   }
 

@@ -64,8 +64,12 @@ export function flagParameter(value: unknown, name: string): boolean {
   return value === true;
 }
 
-/** Undefined if the text is not JSON. */
+/**
+ * Undefined if the text is not JSON. Its strings are bytes, so an error may quote them. It can nest deeper than any stack, so
+ * never give an unchecked part of it to a recursive function such as `JSON.stringify`.
+ */
 export function jsonParameter(text: string): unknown {
+  if (/\\u(?!00)/.test(text)) throw errors.invalidArgument("no parameter has a character above U+00FF");
   try {
     return JSON.parse(text);
   } catch (error) {

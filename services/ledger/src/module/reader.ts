@@ -31,10 +31,13 @@ export class Reader {
   /** For a tag, a number, a hash, or an object with one of them (EIP-1898). An unknown hash gives a block that does not exist. */
   number(given: unknown): number {
     if (this.#pinned !== undefined) return this.#pinned;
+    const isHash = typeof given === "string" && given.length === 66;
     const { blockHash, blockNumber } =
       typeof given === "object" && given !== null
         ? fieldsParameter(given, "the block", ["blockHash", "blockNumber", "requireCanonical"])
-        : { blockHash: typeof given === "string" && given.length === 66 ? given : undefined, blockNumber: given };
+        : { blockHash: isHash ? given : undefined, blockNumber: isHash ? undefined : given };
+    if (blockHash !== undefined && blockNumber !== undefined)
+      throw errors.invalidArgument("give either blockHash or blockNumber");
     if (blockHash !== undefined) {
       const record = this.ledger.get(blockNumberKey(hashParameter(blockHash, "the block hash")));
       return record === "" ? Number(BLOCK_NUMBER_MAX) : readU48(record, 0);

@@ -166,6 +166,8 @@ function transactionOf(fields: CallFields, nextNonce: bigint, gasMax: number): T
   if (![0n, 1n, 2n, 4n].includes(number("type"))) throw errors.unsupportedType();
   const input = dataParameter(fields.input ?? fields.data ?? "0x", "data");
   if (input !== dataParameter(fields.data ?? input, "data")) throw errors.invalidArgument("input and data differ");
+  if (fields.gasPrice !== undefined && (fields.maxFeePerGas ?? fields.maxPriorityFeePerGas) !== undefined)
+    throw errors.invalidArgument("give either gasPrice, or maxFeePerGas and maxPriorityFeePerGas");
   const maxPriorityFeePerGas = number("maxPriorityFeePerGas", number("gasPrice"));
   return {
     chainId: fields.chainId === undefined ? undefined : number("chainId"),

@@ -14,6 +14,7 @@ import { hexOf, packWord, quantity } from "../encoding.ts";
 import { asciiJson, type Output } from "../output.ts";
 import { type Failure, gethWords, parityWords, revertReason } from "./failures.ts";
 
+const REASON_CHARACTER_BYTES = 16;
 /** About the JSON of a call or a log without its data. */
 const FIELDS_BYTES = 300;
 
@@ -110,7 +111,7 @@ export class CallTree implements Tracer {
         value: type === "STATICCALL" ? undefined : quantity(value),
         ...{ gas: quantity(gas), gasUsed: quantity(gasUsed), input, output: output === "0x" ? undefined : output },
         error: failure && gethWords(failure),
-        revertReason: failure === "revert" ? revertReason(output) : undefined,
+        revertReason: failure === "revert" ? this.#reasonIn(output) : undefined,
         logs: logs.length === 0 ? undefined : logs,
       });
       const next = this.#nodes[at + 1];
@@ -118,6 +119,13 @@ export class CallTree implements Tracer {
       return `${text}${"]}".repeat(depth - (next?.depth ?? 0))}${next === undefined ? "" : ","}`;
     });
     return pieces.join("");
+  }
+
+  /** The escapes of a reason can be three times as long as its output, and each one takes a step. */
+  #reasonIn(output: Hex): string | undefined {
+    const reason = revertReason(output);
+    this.#output.reserve(FIELDS_BYTES + REASON_CHARACTER_BYTES * (reason?.length ?? 0));
+    return reason;
   }
 
   /** One item for each call, with the fields of `place`. As in Parity, inner calls of precompiles without value are left out. */

@@ -1,6 +1,5 @@
 // `debug_trace*` and `trace_*`. A trace runs one transaction again, on the state that it had.
 import { type Executed, execute, type Tracer, toHex, type WorldState } from "@quorate/evm";
-import { shown } from "@quorate/machine";
 import { Accounts } from "../accounts.ts";
 import { BlockList } from "../block-list.ts";
 import { hexOf } from "../encoding.ts";
@@ -79,10 +78,7 @@ function tracerOf(ledger: Ledger, given: unknown): (subject: Subject) => string 
       return prestate.json(run(prestate).changes, options);
     };
   }
-  if ((tracer ?? "") !== "")
-    throw errors.invalidArgument(
-      `the tracer ${shown(JSON.stringify(tracer))} is not supported; use callTracer or prestateTracer`,
-    );
+  if ((tracer ?? "") !== "") throw errors.invalidArgument("the tracer must be callTracer or prestateTracer, or absent");
   flagsIn(tracerConfig, "tracerConfig", []);
   const options = {
     ...{ withStack: !flags.disableStack, withStorage: !flags.disableStorage },
