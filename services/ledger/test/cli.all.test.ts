@@ -78,6 +78,8 @@ it("a restored cluster and its new member continue the chain of the backup, and 
   expect((await rpc(url, "eth_getBlockByHash", second.blockHash)).parentHash).toBe(first.blockHash);
   expect(BigInt(await rpc(url, "eth_getBalance", alice.address))).toBe(FUNDS - 5n);
   expect(await rpc(url, "eth_getBalance", ACCOUNTS[0])).toBe("0x0");
+  for (const block of [0, 1, 2]) expect(await rpc(url, "eth_getStorageAt", COUNTER, "0x0", block)).toBe(word(block));
+  expect((await rpc(url, "trace_transaction", first.transactionHash))[0].result.output).toBe(word(1));
 });
 
 it("the command of docs/ledger.md blocks a sender when the operator approves", async () => {

@@ -36,9 +36,9 @@ export class Output {
   }
 
   /** Call it before a text of about this size is made. */
-  reserve(bytes: number): void {
+  reserve(bytes: number, steps: number = PIECE_STEPS): void {
     if ((this.#bytes += bytes) > BYTES_MAX) throw errors.resultTooLarge(BYTES_MAX);
-    this.#ledger.charge(PIECE_STEPS, bytes);
+    this.#ledger.charge(steps, bytes);
   }
 
   /** `reserved` bytes of it are counted already. */

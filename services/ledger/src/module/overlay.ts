@@ -12,9 +12,10 @@ import {
   toHex,
   type WorldState,
 } from "@quorate/evm";
+import { Accounts } from "./accounts.ts";
 import { quantity } from "./encoding.ts";
 import { errors } from "./errors.ts";
-import type { Ledger } from "./ledger.ts";
+import { type Ledger, placeOf } from "./ledger.ts";
 import {
   addressParameter,
   BLOCK_NUMBER_MAX,
@@ -130,6 +131,8 @@ export class Overlay implements WorldState {
   }
 
   blockHash(number: number): bigint {
-    return number > this.#lastBlock ? (this.hashes.get(number) ?? 0n) : this.#base.blockHash(number);
+    if (number > this.#lastBlock) return this.hashes.get(number) ?? 0n;
+    // An override of the number can reach older hashes than the present state has.
+    return new Accounts(this.#ledger, placeOf(this.#lastBlock + 1, 0)).blockHash(number);
   }
 }

@@ -62,13 +62,8 @@ export class Cursor {
     return items;
   }
 
-  async #logs(
-    caller: Caller,
-    { address, topics }: Readonly<Record<string, unknown>>,
-    from: number,
-    to: number,
-  ): Promise<unknown[]> {
-    const filter = { address, topics, fromBlock: quantity(from), toBlock: quantity(to) };
+  async #logs(caller: Caller, given: Readonly<Record<string, unknown>>, from: number, to: number): Promise<unknown[]> {
+    const filter = { ...given, fromBlock: quantity(from), toBlock: quantity(to) };
     return JSON.parse(await caller.queryLocally("eth_getLogs", [filter]));
   }
 }

@@ -78,6 +78,9 @@ describe("blocks", () => {
     for (const block of [2, 3, 4, 258]) {
       const { parentHash } = ledger.rpc("eth_getHeaderByNumber", block);
       expect(ledger.rpc("eth_call", { to: HISTORIAN, data: word(1) }, block)).toBe(parentHash);
+      expect(ledger.rpc("eth_call", { to: HISTORIAN, data: word(1) }, "latest", null, { number: block })).toBe(
+        parentHash,
+      );
     }
   });
 

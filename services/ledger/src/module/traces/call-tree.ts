@@ -17,6 +17,8 @@ import { type Failure, gethWords, parityWords, revertReason } from "./failures.t
 const REASON_CHARACTER_BYTES = 16;
 /** About the JSON of a call or a log without its data. */
 const FIELDS_BYTES = 300;
+/** To keep a call, and later to print it. */
+const CALL_STEPS = 20;
 
 interface Node extends Omit<TracedCall, "input"> {
   readonly input: Hex;
@@ -54,20 +56,12 @@ export class CallTree implements Tracer {
 
   enter(call: TracedCall): void {
     if (++this.#depth > this.#depthMax) return;
-    this.#output.reserve(FIELDS_BYTES + 2 * call.input.length);
+    this.#output.reserve(FIELDS_BYTES + 2 * call.input.length, CALL_STEPS);
     const [parent, depth, input] = [this.#open, this.#depth, toHex(call.input)];
     if (parent !== undefined) parent.callCount++;
-    this.#open = {
-      ...call,
-      input,
-      parent,
-      depth,
-      logs: [],
-      callCount: 0,
-      gasUsed: 0,
-      output: "0x",
-      failure: undefined,
-    };
+    const { type, from, to, value, gas } = call;
+    // biome-ignore format: one line for each field would hide the function
+    this.#open = { type, from, to, value, gas, input, parent, depth, logs: [], callCount: 0, gasUsed: 0, output: "0x", failure: undefined };
     this.#nodes.push(this.#open);
   }
 

@@ -42,6 +42,15 @@ describe("the selection", () => {
     expect(driver.machine.membership.epoch).toBe(1);
   });
 
+  it("makes transactions that can be traced like all others", () => {
+    const driver = new StakeDriver();
+    bond(driver, "r6", 900);
+    driver.select();
+    for (let block = Number(driver.rpc("eth_blockNumber")); block > 0; block--)
+      for (const hash of driver.rpc("eth_getBlockByNumber", block).transactions)
+        expect(driver.rpc("trace_transaction", hash)[0].action.to).toBe(VALIDATORS);
+  });
+
   it("reads the weights before the roll call reveals the seed", () => {
     const driver = new StakeDriver({ stake: { isLottery: true } });
     // The first roll call reveals nothing.
