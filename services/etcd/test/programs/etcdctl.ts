@@ -30,7 +30,7 @@ const KEYS: Claims = [
   ["get sorts by value", /^3 2 1$/, "get / --prefix --sort-by VALUE --order DESCEND --print-value-only"],
   ["get reads from a key on", /^\/b \/c$/, "get /b --from-key --keys-only"],
   ["a serializable read works", /^\/a [12]$/, "get /a --consistency s"],
-  ["del removes a range", /(^| )2 \/b 3 \/c 1$/, "del /b /d --prev-kv"],
+  ["del removes a range", /^2 \/b 3 \/c 1$/, "del /b /d --prev-kv --range"],
   [
     "a watch replays history",
     /^PUT \/a 1 PUT \/a 2 PUT \/b 3 PUT \/c 1 DELETE \/b DELETE \/c/,

@@ -28,7 +28,9 @@ export async function storageSuite(suite: Suite): Promise<void> {
       const [test = ""] = name.split("/");
       problems.set(test, [...(problems.get(test) ?? []), ...(result === "PASS" ? [] : [`${result} ${name}`])]);
     }
-    if (!/^PASS$/m.test(output)) suite.count(selection.join(" "), false, output.slice(-2000));
+    // Go prints the messages of a test before its result.
+    const reasons = output.match(/(^.*\n){1,4}^ *--- FAIL.*|^panic.*/gm)?.join("\n");
+    if (!/^PASS$/m.test(output)) suite.count(selection.join(" "), false, reasons ?? output.slice(-2000));
   }
   for (const [test, found] of problems) suite.count(test, found.length === 0, found.join(", "));
 }
