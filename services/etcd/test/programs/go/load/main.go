@@ -43,8 +43,8 @@ func must[T any](result T, err error) T {
 
 func milliseconds(duration time.Duration) float64 { return float64(duration.Microseconds()) / 1000 }
 
-// together calls request with the numbers from 0 on, from all callers, until it returns false.
-func together(request func(client *clientv3.Client, caller, number int) bool) {
+// together calls request with the numbers from 0 on, from so many callers, until it returns false.
+func together(callers int, request func(client *clientv3.Client, caller, number int) bool) {
 	var next atomic.Int64
 	var group sync.WaitGroup
 	for caller := range callers {
@@ -61,7 +61,7 @@ func rate(kind string, seconds int) figures {
 	var revisions [callers]int64
 	var count atomic.Int64
 	start := time.Now()
-	together(func(client *clientv3.Client, caller, number int) bool {
+	together(callers, func(client *clientv3.Client, caller, number int) bool {
 		ctx, cancel := context.WithTimeout(background, time.Minute)
 		defer cancel()
 		key := fmt.Sprintf("/rate/%05d", number%10_000)
@@ -141,7 +141,7 @@ func kill(pid int) figures {
 
 func fill(prefix string, keys int, value string, options ...clientv3.OpOption) figures {
 	const batch = 20
-	together(func(client *clientv3.Client, _, number int) bool {
+	together(callers, func(client *clientv3.Client, _, number int) bool {
 		var puts []clientv3.Op
 		for at := batch * number; at < min(keys, batch*(number+1)); at++ {
 			puts = append(puts, clientv3.OpPut(fmt.Sprintf("%s%08d", prefix, at), value, options...))
@@ -153,7 +153,7 @@ func fill(prefix string, keys int, value string, options ...clientv3.OpOption) f
 }
 
 func revisions(count int) figures {
-	together(func(client *clientv3.Client, _, number int) bool {
+	together(8*callers, func(client *clientv3.Client, _, number int) bool {
 		must(client.Put(background, fmt.Sprintf("/updated/%03d", number%1000), value))
 		return number < count
 	})
