@@ -12,7 +12,7 @@ import {
   ConfigurationError,
   checkLevel,
   DEFAULT_LIMITS,
-  decodeCommand,
+  decodeCommandWith,
   type Epoch,
   type EpochMember,
   type Genesis,
@@ -171,6 +171,11 @@ function checkHeap({ valueBytesMax }: Limits): void {
     `start the replica with NODE_OPTIONS=--max-old-space-size=${HEAP_VALUES * value}`,
   ]);
 }
+
+/** Of each command, for the listeners of blocks. A view of each word of a long command would cost more than the command's allowance pays. */
+const LEADING_WORDS = 2;
+const leadingWord = (bytes: Uint8Array, start: number, end: number, position: number): Uint8Array =>
+  position < LEADING_WORDS ? bytes.subarray(start, end) : bytes;
 
 class OpenReplica implements OpenedReplica {
   readonly name: string;
@@ -446,8 +451,10 @@ class OpenReplica implements OpenedReplica {
 
   #accepted(payload: Uint8Array): void {
     if (this.#blockListeners.size === 0) return;
-    const decoded = commandsOf(payload).map(decodeCommand);
-    const commands = decoded.flatMap((command) => (isRejection(command) ? [] : [command.words]));
+    const decoded = commandsOf(payload).map((command) => decodeCommandWith(command, leadingWord));
+    const commands = decoded.flatMap((command) =>
+      isRejection(command) ? [] : [command.words.slice(0, LEADING_WORDS)],
+    );
     for (const listener of this.#blockListeners) listener(commands);
   }
 

@@ -164,8 +164,8 @@ export interface RunningReplica {
   /** Called after each applied commit. Listeners must be fast. Returns a function that removes the listener. */
   onCommit(listener: CommitListener): () => void;
   /**
-   * Called on a member with the commands of each block, before a commit orders them. They are unchecked, and may never run.
-   * Listeners must be fast. Returns a function that removes the listener.
+   * Called on a member with the name and the first argument of each command of a block, before a commit orders them. The commands
+   * are unchecked, and may never run. Listeners must be fast. Returns a function that removes the listener.
    */
   onBlock?(listener: (commands: readonly Words[]) => void): () => void;
   /** Called with the messages of PUBLISH of each applied commit. Returns a function that removes the listener. */

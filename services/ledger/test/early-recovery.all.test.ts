@@ -1,13 +1,17 @@
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { decodeTransaction, fromHex, type SignedTransaction, senderOf } from "@quorate/evm";
-import { bytesOf } from "@quorate/machine";
+import { byteString, bytesOf } from "@quorate/machine";
 import type { Words } from "@quorate/server";
-import { pause, waitUntil } from "@quorate/test-kit";
+import { pause, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { call } from "quorate";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { EarlyRecovery } from "../src/early-recovery.ts";
 import { nativeRecover } from "../src/recover.ts";
-import { COUNTER, Wallet } from "./wallet.ts";
+import { rpcWithRetries } from "./rpc.ts";
+import { COUNTER, ledgerOf, Wallet } from "./wallet.ts";
 
 const native = nativeRecover()!;
 const send = (raw: Uint8Array): Words => [bytesOf("ETH.SEND"), raw];
@@ -63,4 +67,45 @@ it("a member sees the commands of another member's block before it applies them"
   await call(cluster.replica(0), "INCR", "n");
   await waitUntil(() => values.length > 0, "the block");
   expect(values[0]).toMatchObject({ reply: { kind: "null" } });
+});
+
+it("a listener of blocks gets only the first two words of a long command", async () => {
+  const replica = (await startCluster({ replicas: 1, durability: "memory" })).replica(0);
+  const seen: string[][] = [];
+  replica.onBlock!((commands) => seen.push(...commands.map((words) => words.map(byteString))));
+  await call(replica, "SADD", "set", ...new Array<string>(1000).fill(""));
+  expect(seen).toContainEqual(["SADD", "set"]);
+});
+
+/** Reports four cores, and makes the file `answered` when the other thread has found a key. */
+const FOUR_CORES = `
+const threads = require("node:worker_threads");
+const receive = threads.receiveMessageOnPort;
+threads.receiveMessageOnPort = (port) => {
+  const received = receive(port);
+  if (received?.message[0]?.[1]?.length === 65) require("node:fs").writeFileSync(__dirname + "/answered", "");
+  return received;
+};
+require("node:os").availableParallelism = () => 4;
+require("node:module").syncBuiltinESMExports();
+`;
+
+it("with four cores, the bundled command gets keys from the other thread, and still ends in order", async () => {
+  const [folder, alice] = [temporaryDirectory("cores"), new Wallet(1)];
+  const preload = join(folder, "four-cores.cjs");
+  writeFileSync(preload, FOUR_CORES);
+  const cluster = await startProcessCluster({
+    replicas: 1,
+    durability: "memory",
+    ledger: ledgerOf([alice]),
+    nodeFlags: ["--require", preload],
+  });
+  await waitUntil(async () => {
+    const { raw } = alice.sign({ to: COUNTER });
+    expect((await rpcWithRetries(cluster.httpUrl(0), "eth_sendRawTransactionSync", raw)).from).toBe(alice.address);
+    return existsSync(join(folder, "answered"));
+  }, "a key from the other thread");
+  const replica = cluster.process(0);
+  await cluster.stop(0);
+  expect(replica.exitCode).toBe(0);
 });
