@@ -1,6 +1,7 @@
 // Busy members sign the proposals of a round together. Simulated turns take no time, so each one reports a fixed duration.
 import { encodeCommand, encodeUtf8 } from "@quorate/core";
 import { randomScenario, runScenario, World } from "@quorate/sim";
+import { SEED, scaled } from "@quorate/test-kit";
 import { afterEach, expect, it, vi } from "vitest";
 import { Pace } from "../src/propose/pace.ts";
 import { committeeOf } from "./committee.ts";
@@ -71,3 +72,12 @@ it.each([
   workInEachTurn(turnMs);
   expect(runScenario(randomScenario(seed, { rounds: 40 }), { seed }).reasons).toEqual([]);
 });
+
+// No other random scenario reaches the wait.
+it.each(Array.from({ length: scaled({ small: 3, all: 3, long: 300 }) }, (_, at) => 1000 * SEED + at))(
+  "the random scenario of seed %i holds with busy members",
+  (seed) => {
+    workInEachTurn([0.5, 3, 20][seed % 3]!);
+    expect(runScenario(randomScenario(seed, { rounds: 40 }), { seed }).reasons).toEqual([]);
+  },
+);
