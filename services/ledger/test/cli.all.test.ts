@@ -3,12 +3,13 @@ import { execFile } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { freeOffset, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { freeOffset, RespClient, SEED, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
+import { Chance } from "../../../packages/evm/test/chance.ts";
 import { DEVELOPMENT_LEDGER } from "../src/genesis.ts";
-import { rpc } from "./rpc.ts";
-import { COUNTER, FUNDS, ledgerOf, Wallet, word } from "./wallet.ts";
+import { rpc, rpcWithRetries } from "./rpc.ts";
+import { COUNTER, type Fields, FUNDS, LOGGER, ledgerOf, STORE, Wallet, word } from "./wallet.ts";
 
 const ACCOUNTS = Object.keys(DEVELOPMENT_LEDGER.allocations);
 
@@ -80,6 +81,46 @@ it("a restored cluster and its new member continue the chain of the backup, and 
   expect(await rpc(url, "eth_getBalance", ACCOUNTS[0])).toBe("0x0");
   for (const block of [0, 1, 2]) expect(await rpc(url, "eth_getStorageAt", COUNTER, "0x0", block)).toBe(word(block));
   expect((await rpc(url, "trace_transaction", first.transactionHash))[0].result.output).toBe(word(1));
+});
+
+it("a member that joins a restored cluster has 1,000 old values, and returns a block that takes several queries", async () => {
+  const [alice, chance] = [new Wallet(1), new Chance(`${SEED}`)];
+  const before = await startProcessCluster({ replicas: 1, ledger: ledgerOf([alice]) });
+  const send = (fields: Fields) =>
+    rpcWithRetries(before.httpUrl(0), "eth_sendRawTransactionSync", alice.sign(fields).raw);
+  const places = [0, 1, 2, 3].flatMap((at) => [
+    ["eth_getBalance", new Wallet(2 + at).address],
+    ["eth_getStorageAt", STORE, word(at)],
+  ]) as [string, ...string[]][];
+  const recorded = new Map<string, readonly string[]>();
+  while (recorded.size < 125) {
+    const [at, value] = [chance.below(4), chance.below(3)];
+    const changes = [
+      { to: new Wallet(2 + at).address, value },
+      { to: STORE, data: word(at) + word(value).slice(2) },
+    ];
+    const { blockNumber } = await send(chance.pick(changes));
+    recorded.set(blockNumber, await Promise.all(places.map((call) => rpc(before.httpUrl(0), ...call, "latest"))));
+  }
+  // The transactions of one EXEC share a block.
+  const sender = await RespClient.connect(before.redisPort(0));
+  await sender.run("MULTI");
+  for (const count of [20_000, 1])
+    await sender.run("ETH.SEND", alice.sign({ to: LOGGER, data: word(count), gas: 16_000_000 }).raw);
+  await sender.run("EXEC");
+  const last = await rpc(before.httpUrl(0), "eth_blockNumber");
+  const backup = join(temporaryDirectory("backup"), "ledger.backup");
+  await quorate("backup", backup, "--url", before.httpUrl(0));
+  await before.stop(0);
+  const restored = await startProcessCluster({ replicas: 1, backup });
+  const url = restored.httpUrl(await restored.add());
+  for (const [block, values] of recorded)
+    expect(await Promise.all(places.map((call) => rpcWithRetries(url, ...call, block)))).toEqual(values);
+  const client = await RespClient.connect(restored.redisPort(0));
+  const firstPart = await client.run("ETH.QUERY", "eth_getBlockReceipts", `["${last}"]`);
+  expect(firstPart.slice(-20)).toContain(`${Number(last)}-1-1`);
+  const receipts: { logs: unknown[] }[] = await rpcWithRetries(url, "eth_getBlockReceipts", last);
+  expect(receipts.map(({ logs }) => logs.length)).toEqual([20_000, 1]);
 });
 
 it("the command of docs/ledger.md blocks a sender when the operator approves", async () => {
