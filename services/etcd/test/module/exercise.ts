@@ -30,7 +30,7 @@ const KEYS = ["a", "ab", "b", "c"];
 const RANGES = [rangeOf("a"), rangeOf("a", "b"), rangeOf("ab", "c"), rangeOf("\0", "\0"), rangeOf("k00100", "\0")];
 const EXPECTED = { expects: ["INVALID", "OUTOFRANGE", "NOTFOUND", "PRECONDITION"] };
 /** More than two pages of events. */
-const LARGE_REVISION = 600;
+export const LARGE_REVISION = 600;
 const WATCHERS = 3;
 
 export function watches(context: ExerciseContext, host: WorkloadHost, canary: Canary = {}): Exercise {

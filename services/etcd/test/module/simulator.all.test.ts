@@ -12,9 +12,10 @@ import { FEW_STEPS } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { etcdModule } from "../../src/module/index.ts";
 import { itemsIn, numberIn } from "../../src/replies.ts";
-import { type Canary, watches } from "./exercise.ts";
+import { type Canary, LARGE_REVISION, watches } from "./exercise.ts";
 
 const SEEDS = scaled({ small: 3, all: 9, long: 2000 });
+const SLOW_COMMIT_MS = 100;
 const SLICE = Math.min(SEEDS, 50);
 const FIRST_SEEDS = Array.from({ length: SEEDS / SLICE }, (_, at) => (SEED - 1) * SEEDS + 1 + at * SLICE);
 
@@ -22,14 +23,21 @@ const FIRST_SEEDS = Array.from({ length: SEEDS / SLICE }, (_, at) => (SEED - 1) 
 function run(seed: number, canary?: Canary) {
   const options = { rounds: 30, replicas: 4, ...(seed % 4 === 1 && { byzantine: 1 }) };
   const scenario = [randomMemberScenario, randomScenario, randomTransferScenario][seed % 3]!(seed, options);
-  const config = { ...FEW_STEPS, ...(seed % 2 === 0 && { deadlinesPerCommit: 1, deadlinesPerCommand: 1 }) };
+  const isSlow = seed % 2 === 0;
+  const config = { ...FEW_STEPS, ...(isSlow && { deadlinesPerCommit: 1, deadlinesPerCommand: 1 }) };
   const uses: Workload = {
     ...machineWorkload({ modules: [etcdModule], config }),
     open: (host) =>
       machineWorkload({ exercises: [{ of: (context) => watches(context, host, canary), weight: 1 }] }).open(host),
   };
-  return runScenario({ ...scenario, uses }, { seed });
+  // A slow compaction needs a commit for each event, and the cluster is not quiet until then.
+  const boundMs = scenario.boundMs + (isSlow ? 2 * LARGE_REVISION * SLOW_COMMIT_MS : 0);
+  return runScenario({ ...scenario, boundMs, uses }, { seed });
 }
+
+it("a compaction of one event in each commit ends, also in epochs of six rounds", () => {
+  expect(run(1572).reasons).toEqual([]);
+});
 
 it.each(FIRST_SEEDS)(
   `watches on replicas with faults get each event once, in whole revisions and before progress, in ${SLICE} seeds from %i`,
