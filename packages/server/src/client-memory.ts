@@ -18,10 +18,9 @@ export class ClientMemory {
 
   /** Sets how many bytes `user` holds now. */
   reserve(user: MemoryUser, bytes: number): void {
-    this.#remove(user);
-    if (bytes === 0) return;
-    this.#users.set(user, bytes);
-    this.bytes += bytes;
+    this.bytes += bytes - (this.#users.get(user) ?? 0);
+    if (bytes === 0) this.#users.delete(user);
+    else this.#users.set(user, bytes);
     while (this.bytes > this.#bytesMax) this.#disconnectLargest();
   }
 
