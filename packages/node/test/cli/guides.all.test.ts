@@ -110,7 +110,7 @@ it.runIf(redisVersion() !== undefined)("a cluster with larger values imports Red
 it("quorate init takes the options and the file of the guides for TLS and the ledger", async () => {
   const [page, shell] = [readPage("docs/ledger.md"), await openShell()];
   writeFileSync(join(shell.directory, "ledger.json"), blocksOf(page, "json")[0]!);
-  await shell.run(blocksOf(page).at(-1)!);
+  await shell.run(blocksOf(page).find((block) => block.startsWith("quorate init"))!);
   expect(await shell.run("cat cluster/d/genesis.json")).toMatch(/"chainId": ?4711/);
   expect(await (await openShell()).run(blocksOf(readPage("docs/tls.md"))[0]!)).toContain("admin.token");
 });
