@@ -66,6 +66,8 @@ describe("loadConfig", () => {
       "join.founders": ["a=h:1", "a=h:2", "a=h:3"],
       "join.cluster": ["1".repeat(32), "2".repeat(32), "3".repeat(32)],
       "http.others": ["x=h:1", "y=h:2", "z=h:3"],
+      "etcd.others": ["x=h:1", "y=h:2", "z=h:3"],
+      "etcd.hosts": ["one", "two", "three"],
       "http.hosts": ["one", "two", "three"],
       "http.origins": ["https://one", "chrome-extension://two", "moz-extension://3-a"],
       "backup.s3.url": ["s3://one", "s3://two/a", "s3://three/a/"],
