@@ -60,9 +60,14 @@ export async function startCluster({ redis, http, ...options }: ClusterOptions =
 
 /** Resolves when the Redis server at that port accepts commands. */
 export async function redisServes(port: number): Promise<void> {
-  const client = await RespClient.connect(port);
-  await waitUntil(async () => !(await client.run("PING")).startsWith("-LOADING"), "the Redis server");
-  client.close();
+  // A replica can start in the background, so the end of the running test must not close this connection.
+  let close = (): void => {};
+  try {
+    const client = await RespClient.connect(port, undefined, (destroy) => (close = destroy));
+    await waitUntil(async () => !(await client.run("PING")).startsWith("-LOADING"), "the Redis server");
+  } finally {
+    close();
+  }
 }
 
 async function httpServes(url: string): Promise<void> {

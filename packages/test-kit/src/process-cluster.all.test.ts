@@ -1,5 +1,8 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { expect, it } from "vitest";
-import { beginScope, endScope } from "./clean-up.ts";
+import { atEnd, beginScope, endScope } from "./clean-up.ts";
+import { redisServes } from "./cluster.ts";
 import { startProcessCluster } from "./process-cluster.ts";
 import { RespClient } from "./resp.ts";
 
@@ -13,6 +16,19 @@ it("a restarted replica ends with its cluster, not with the test that restarted 
   expect.soft(cluster.process(0).signalCode).toBeNull();
   await endScope();
   expect(cluster.process(0).signalCode).toBe("SIGKILL");
+});
+
+it("the wait for a Redis server outlasts the test in which it has begun", async () => {
+  const server = createServer().listen(0, "127.0.0.1");
+  atEnd(() => server.close());
+  await once(server, "listening");
+  beginScope();
+  const serves = redisServes((server.address() as AddressInfo).port);
+  const [socket] = await once(server, "connection");
+  await once(socket, "data");
+  await endScope();
+  socket.end("+PONG\r\n");
+  await expect(serves).resolves.toBeUndefined();
 });
 
 it("a cluster of processes keeps a write when a replica is killed and started again", async () => {

@@ -32,13 +32,13 @@ export class RespClient {
     socket.on("error", () => {});
   }
 
-  /** Connects; the connection is closed after the test. */
-  static connect(port: number, host = "127.0.0.1"): Promise<RespClient> {
+  /** Connects; the connection is closed after the test, or when the function that `onEnd` gets is called. */
+  static connect(port: number, host = "127.0.0.1", onEnd: (close: () => void) => void = atEnd): Promise<RespClient> {
     return new Promise((resolve, reject) => {
       const socket = connect({ port, host, noDelay: true });
       socket.once("error", reject);
       socket.once("connect", () => resolve(new RespClient(socket)));
-      atEnd(() => socket.destroy());
+      onEnd(() => socket.destroy());
     });
   }
 
