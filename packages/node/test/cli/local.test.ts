@@ -161,6 +161,26 @@ describe.runIf(atScale("all"))("the processes of quorate local", () => {
     await waitUntil(() => !children.some((pid) => isAlive(Number(pid))), "the end of the replicas");
   });
 
+  it.runIf(process.platform === "linux")("all serve when the cluster is shown, also if one starts slowly", async () => {
+    const local = await startLocal("--replicas", "3", ...(await ports(3)));
+    const path = `/proc/${local.process.pid}/task/${local.process.pid}/children`;
+    const children = () => readFileSync(path, "latin1").trim().split(" ").map(Number);
+    await waitUntil(() => children().length === 3, "the replicas", 60_000);
+    const slow = children()[2]!;
+    process.kill(slow, "SIGSTOP");
+    try {
+      await waitUntil(() => local.errors().includes("still starting"), local.errors, 60_000);
+    } finally {
+      process.kill(slow, "SIGCONT");
+    }
+    for (const member of (await local.shown()).members) {
+      const client = await RespClient.connect(Number(member.redis.split(":").at(-1)));
+      expect(await client.run("SET", "a", "1")).toMatch(/OK/);
+      client.close();
+    }
+    await endProcess(local.process);
+  });
+
   it("are not restarted with --no-restart, and can be started by hand", async () => {
     const local = await startLocal("--replicas", "3", "--no-restart", ...(await ports(3)));
     const { directory, members } = await local.shown();

@@ -45,8 +45,10 @@ const RESTART_MS = 3_000;
 const RESTART_MS_MAX = 60_000;
 /** After this time, an exit does not count as a failed start: the next restart takes `RESTART_MS` again. */
 const STABLE_MS = 30_000;
-/** After this time, the cluster counts as up if most replicas are ready. */
+/** After this time, the replicas that are not ready are named. */
 const SLOW_START_MS = 4_000;
+/** After this time, the cluster counts as up if most replicas are ready. */
+const START_TIMEOUT_MS = 60_000;
 const STOP_TIMEOUT_MS = 10_000;
 /** A larger log is put aside when its replica starts. */
 const LOG_BYTES_MAX = 16 * 1024 * 1024;
@@ -85,6 +87,8 @@ class Child {
   restartMs: number = RESTART_MS;
   timer: NodeJS.Timeout | undefined;
   isReady = false;
+  /** False after a process of this replica has ended. */
+  isFirstStart = true;
   isRetired = false;
   isFrozen = false;
   links = NO_LINK_FAULTS;
@@ -138,28 +142,29 @@ export class Supervisor {
       this.#changed();
     });
     for (const child of this.#children) this.#start(child);
-    let isSlow = false;
-    const slow = setTimeout(() => {
-      isSlow = true;
-      this.#changed();
+    const reminder = setTimeout(() => {
+      const names = this.#starting.map(({ member }) => member.name);
+      if (names.length > 0) this.#report(`still starting: ${names.join(", ")}`);
     }, SLOW_START_MS);
-    let isSlowReported = false;
+    let isOverdue = false;
+    const timeout = setTimeout(() => {
+      isOverdue = true;
+      this.#changed();
+    }, START_TIMEOUT_MS);
     try {
       while (!isStopRequested && this.#failure === undefined && this.#children.length > 0) {
-        const starting = this.#children.filter(({ isReady }) => !isReady).map(({ member }) => member.name);
-        const isUp = starting.length === 0 || (isSlow && starting.length * 2 < this.#children.length);
-        if (isUp && !this.#isUp) {
+        const starting = this.#starting;
+        // The text suggests commands for single replicas, so it waits for each replica that has not failed.
+        const mustWait = !isOverdue && starting.some(({ isFirstStart }) => isFirstStart);
+        if (!this.#isUp && !mustWait && starting.length * 2 < this.#children.length) {
           this.#isUp = true;
           show({ members: this.#members, fault: this.#fault, pids: this.#pids() });
-        }
-        if (isSlow && !isSlowReported && starting.length > 0) {
-          isSlowReported = true;
-          this.#report(`still starting: ${starting.join(", ")}`);
         }
         await this.#change();
       }
     } finally {
-      clearTimeout(slow);
+      clearTimeout(reminder);
+      clearTimeout(timeout);
       if (isStopRequested) this.#report("stopping");
       await this.#stop();
     }
@@ -170,6 +175,10 @@ export class Supervisor {
     return new Promise((resolve) => {
       this.#changed = resolve;
     });
+  }
+
+  get #starting(): readonly Child[] {
+    return this.#children.filter(({ isReady }) => !isReady);
   }
 
   get #members(): readonly LocalMember[] {
@@ -248,6 +257,7 @@ export class Supervisor {
     if (child.process !== ended) return;
     child.process = undefined;
     child.isReady = false;
+    child.isFirstStart = false;
     child.isFrozen = false;
     if (child.isRetired) this.#children = this.#children.filter((other) => other !== child);
     else if (!this.#isStopping) this.#handleExit(child, ended.pid, cause);
