@@ -65,7 +65,7 @@ const WORDS = {
   noSession: "NOSESSION the session does not exist or has ended",
   sequenceRange: "ERR a sequence number must be from 1 to 2^48 - 1",
   outcomeTooDeep: "ERR the reply is nested too deeply; send the numbered command again to get it",
-  sessionTimeoutRange: "ERR a session's time-out must be from 1 ms to 30 days",
+  sessionTimeoutRange: "ERR a session's time-out must be a whole number of milliseconds, from 1 ms to 30 days",
   tooManySessions: "ERR the maximum of {0} sessions is reached; close one first",
   tooManyUserSessions: "ERR a user may have {0} sessions; close one first",
   commandResolved: "REJECTED the command was resolved and will never be applied",
@@ -80,7 +80,7 @@ const WORDS = {
   unacknowledgedReplies: "WINDOW {0} bytes of replies are not acknowledged; acknowledge them first",
 
   // Transactions
-  wordCountMissing: "ERR each command must be preceded by its number of words",
+  wordCountMissing: "ERR each command must be preceded by its number of words, as in THEN 3 SET k v",
   wordsMissing: "ERR a command has fewer words than stated",
   transactionTooLong: "ERR a transaction may have at most {0} commands",
   watchedCount: "ERR the first argument must be the number of watched keys",
@@ -92,14 +92,14 @@ const WORDS = {
   evictionLimit: "ERR the limit must be a number of bytes",
   evictionPolicy: "ERR the policy must be one of {0}",
   leaseOwner: "ERR the name of an owner has at most {0} bytes",
-  leaseDuration: "ERR a duration must be from 1 ms to 30 days",
+  leaseDuration: "ERR a duration must be a whole number of milliseconds, from 1 ms to 30 days",
   permitsRange: "ERR the number of permits must be from 1 to 1024",
   fencingToken: "ERR a fencing token must be a positive integer",
   fenced: "FENCED token {0} does not hold '{1}'",
   leaseQueueFull: "ERR the queue for '{0}' is full; it has {1} waiters",
   permitsDiffer: "ERR '{0}' exists with {1} permits",
   rateLimitRange: "ERR a limit must be from 1 to {0}",
-  rateWindowRange: "ERR a window must be from 1 ms to 366 days",
+  rateWindowRange: "ERR a window must be a whole number of milliseconds, from 1 ms to 366 days",
   rateCountRange: "ERR COUNT must be from 0 to the limit",
 
   // Timers
@@ -107,7 +107,7 @@ const WORDS = {
   timerName: "ERR a timer's name must have 1 to {0} bytes",
   tooManyTimers: "ERR a user may have {0} timers; cancel one first",
   timerTime: "ERR a timer's time must be a Unix time in milliseconds",
-  timerDelay: "ERR a timer's delay must be from 1 ms to 100 years",
+  timerDelay: "ERR a timer's delay must be a whole number of milliseconds, from 1 ms to 100 years",
 
   // Change log
   revisionNotPositive: "ERR a revision must be a positive integer",

@@ -27,7 +27,7 @@ const WORDS = {
   // Votes
   voteId: "ERR the id of a vote is a positive integer",
   noVote: "NOTFOUND vote {0} does not exist, or is no longer kept",
-  voteDuration: "ERR the duration of a vote, and KEEP, must be from 1 ms to 366 days",
+  voteDuration: "ERR the duration of a vote, and KEEP, must be a whole number of milliseconds, from 1 ms to 366 days",
   voteSubject: "ERR a subject must have 1 to {0} bytes of UTF-8 text",
   voteTooLarge: "ERR the commands of a vote may have {0} bytes; store large values in keys first",
   tooManyOpenVotes: "ERR a user may have {0} open votes; cancel one, or wait for a decision",
