@@ -11,7 +11,8 @@ import { cpuMicros, medianOf } from "./compare.ts";
 type Figures = Readonly<Record<string, number>>;
 type Run = (urls: readonly string[], ...words: readonly (number | string)[]) => Promise<Figures>;
 
-const SECONDS = 3;
+/** With shorter turns, the warm-up can end while Node.js still optimizes. */
+const SECONDS = 5;
 const STARTS = [startQuorate, startEtcd];
 const [LIST_KEYS, LIST_BYTES] = [100_000, 1024];
 const REVISIONS = 500_000;
@@ -118,6 +119,7 @@ export function benchEtcdLargeWork(runs: number): Promise<object[]> {
         "duration, ms": kind === "none" ? "" : Math.round(median(own, "tookMs")),
         "etcd: duration, ms": kind === "none" ? "" : Math.round(median(peer, "tookMs")),
       });
+      console.error(rows.at(-1));
     }
     return rows;
   });

@@ -7,7 +7,9 @@ import {
   type Machine,
   MemoryStore,
   type Module,
+  POSTPONED,
   type Range,
+  RESUME,
   type Reply,
   type Store,
   type Write,
@@ -31,13 +33,14 @@ export class Feeder<S extends Store> {
   readonly machine: Machine;
   /** Log time. */
   time = 1_000_000;
+  #mustResume = false;
 
   constructor(store: S, modules: readonly Module[] = []) {
     this.store = store;
     this.machine = createMachine({ modules: [redisModule, ...modules], store });
   }
 
-  /** Applies one commit. Returns milliseconds. A command may exceed the limits of a commit, but not fail otherwise. */
+  /** Applies one commit. Returns milliseconds. A command may exceed a limit or be postponed, but not fail otherwise. */
   commit(commands: readonly Words[]): number {
     return this.#apply(commands, (steps) => {
       const start = process.cpuUsage();
@@ -61,11 +64,13 @@ export class Feeder<S extends Store> {
   }
 
   #apply(commands: readonly Words[], run: (steps: Steps) => { readonly result: Result; readonly ms: number }): number {
-    const group = { author: 0, timestamp: this.time, payload: commands.map(encode) };
+    const payload = (this.#mustResume ? [[RESUME], ...commands] : commands).map(encode);
+    const group = { author: 0, timestamp: this.time, payload };
     const context = { index: this.machine.index + 1, time: this.time, chainDigest: "" };
     const { ms, result } = run(this.machine.applyInSteps(context, [group]));
+    this.#mustResume = result.replies[0]!.includes(POSTPONED);
     for (const reply of result.replies[0]!) {
-      if (reply.kind === "error" && !/exceeds? the limit/.test(reply.text))
+      if (reply.kind === "error" && reply !== POSTPONED && !/exceeds? the limit/.test(reply.text))
         throw new Error(`a command failed: ${reply.text}`);
     }
     return ms;
