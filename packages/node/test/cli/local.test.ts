@@ -167,6 +167,8 @@ describe.runIf(atScale("all"))("the processes of quorate local", () => {
     const children = () => readFileSync(path, "latin1").trim().split(" ").map(Number);
     await waitUntil(() => children().length === 3, "the replicas", 60_000);
     const slow = children()[2]!;
+    // The parent waits until its child has loaded the new program.
+    await waitUntil(() => readFileSync(`/proc/${slow}/cmdline`, "latin1").includes("--config"), "the start", 60_000);
     process.kill(slow, "SIGSTOP");
     try {
       await waitUntil(() => local.errors().includes("still starting"), local.errors, 60_000);
