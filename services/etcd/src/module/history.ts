@@ -33,10 +33,9 @@ export const compactions: DeadlineKind = {
     const store = new Store(context);
     const { state } = store;
     state.floor = Math.max(state.floor, Math.min(readU48(id, 0), state.compacted));
-    state.hasGarbage = true;
     const items = store.removeGarbage(itemsMax);
     // All compactions share the deadline for the rest.
-    if (state.hasGarbage) store.records.setDeadline(COMPACTION, u48(0), context.time);
+    if (store.hasGarbage) store.records.setDeadline(COMPACTION, u48(0), context.time);
     store.save();
     return { items };
   },
@@ -227,8 +226,8 @@ export const historyCommands: readonly CommandDefinition[] = [
       },
     ],
     run(context) {
-      const { bytes, state } = new Store(context);
-      const { compacted, floor, hasGarbage, keyCount: keys, retained, revision } = state;
+      const { bytes, hasGarbage, state } = new Store(context);
+      const { compacted, floor, keyCount: keys, retained, revision } = state;
       const compacting = Number(hasGarbage || floor < compacted);
       const sizes = { "key-bytes": bytes.current, "history-bytes": bytes.history };
       const numbers = Object.entries({ revision, compacted, compacting, retained, keys, ...sizes });

@@ -68,7 +68,7 @@ class Execution {
     const reply = this.#execute(request);
     if (store.state.revision === revision) return reply;
     // The deadline of a compaction removes two events for each command of a commit. Each put can lead to two events.
-    if (this.#puts > 1 && store.state.hasGarbage) store.removeGarbage(2 * this.#puts);
+    if (this.#puts > 1 && store.hasGarbage) store.removeGarbage(2 * this.#puts);
     store.save();
     return reply;
   }

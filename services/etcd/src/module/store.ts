@@ -82,8 +82,8 @@ interface State {
   compacted: number;
   /** The events below it may be gone. It follows `compacted` after a delay. */
   floor: number;
-  /** Events below the floor may still exist. */
-  hasGarbage: boolean;
+  /** The events below it are gone. It follows the floor. A scan from the first revision would pass all unflushed deletions. */
+  oldest: number;
   keyCount: number;
   /** The number of revisions that the store keeps without a request for compaction; 0: all. */
   retained: number;
@@ -116,6 +116,11 @@ export class Store {
   /** The beginning of the keys of all records besides the state. */
   get prefix(): ByteString {
     return `g${varint(this.state.generation)}`;
+  }
+
+  /** Events below the floor may still exist. */
+  get hasGarbage(): boolean {
+    return this.state.oldest < this.state.floor;
   }
 
   get bytes(): { readonly current: number; readonly history: number } {
@@ -222,11 +227,13 @@ export class Store {
 
   /** Removes events below the floor, and the versions that they have replaced. Returns the work, which is about `itemsMax` at most. */
   removeGarbage(itemsMax: number): number {
-    const range = { from: "", to: u48(this.state.floor) };
+    const { state } = this;
+    const range = { from: u48(state.oldest), to: u48(state.floor) };
     let items = 0;
     for (const [position, record] of entriesOf(this.#history, `${this.prefix}e`, range)) {
+      const { isDeletion, key, replaced, replacedBytes, revision } = unpackChange(position, record);
+      state.oldest = revision;
       if (items >= itemsMax) return items;
-      const { isDeletion, key, replaced, replacedBytes } = unpackChange(position, record);
       this.#history.delete(`${this.prefix}e${position}`);
       if (replaced !== "") this.#history.delete(this.#versionsOf(key) + replaced);
       if (isDeletion && this.#head(key)?.position === position) this.records.delete(`${this.prefix}k${key}`);
@@ -234,7 +241,7 @@ export class Store {
       this.context.budget.readBytes(replacedBytes);
       items += 1 + Math.floor(replacedBytes / BYTES_PER_ITEM);
     }
-    this.state.hasGarbage = false;
+    state.oldest = state.floor;
     return items;
   }
 
@@ -243,7 +250,8 @@ export class Store {
     for (const records of [this.records, this.#history]) records.drop(this.prefix);
     const generation = this.state.generation + 1;
     // The keys of that revision follow, but not its events.
-    const empty = { revision, compacted: revision, floor: revision + 1, hasGarbage: false, keyCount: 0, generation };
+    const floor = revision + 1;
+    const empty = { revision, compacted: revision, floor, oldest: floor, keyCount: 0, generation };
     Object.assign(this.state, empty);
   }
 
@@ -315,24 +323,15 @@ const FIRST_STATE: State = {
   revision: 1,
   compacted: -1,
   floor: 0,
-  hasGarbage: false,
+  oldest: 0,
   keyCount: 0,
   retained: 0,
   generation: 0,
   phase: "serving",
 };
 
-function packState({
-  compacted,
-  floor,
-  generation,
-  hasGarbage,
-  keyCount,
-  phase,
-  retained,
-  revision,
-}: State): ByteString {
-  const revisions = u48(revision) + varint(compacted + 1) + varint(floor) + varint(Number(hasGarbage));
+function packState({ compacted, floor, generation, keyCount, oldest, phase, retained, revision }: State): ByteString {
+  const revisions = u48(revision) + varint(compacted + 1) + varint(floor) + varint(oldest);
   return revisions + u48(keyCount) + varint(retained) + varint(generation) + varint(PHASES.indexOf(phase));
 }
 
@@ -340,7 +339,7 @@ const unpackState = (from: Unpacker): State => ({
   revision: from.u48(),
   compacted: from.varint() - 1,
   floor: from.varint(),
-  hasGarbage: from.varint() === 1,
+  oldest: from.varint(),
   keyCount: from.u48(),
   retained: from.varint(),
   generation: from.varint(),
