@@ -74,7 +74,6 @@ export async function benchLedger(): Promise<object[]> {
     const limits =
       geth === undefined ? [] : await gethTransfers(await start(1, "/", (network) => startGeth(geth, network)));
     const all = [sets(own), receipts, blocks, swaps, ...limits, ...peers];
-    for (const { run } of all) await warmUntilSteady(async () => (await run(MEMBERS, CLIENTS)).cpu);
     const rows = await rowsOf(all, MEMBERS, [CLIENTS, 1]);
     for (const { members, network } of clusters)
       if (network.members.length === MEMBERS) await members.kill(MEMBERS - 1);
@@ -94,6 +93,9 @@ async function rowsOf(loads: readonly Load[], running: number, clientCounts: rea
   for (const clients of clientCounts) {
     let first: number | undefined;
     for (const { isAlone, name, run } of loads) {
+      // Directly before the measurement, because members that were idle for minutes are slow again.
+      if (running === MEMBERS && clients === CLIENTS)
+        await warmUntilSteady(async () => (await run(running, clients)).cpu);
       const { cpu, median, perSecond } = await run(running, clients);
       first ??= perSecond;
       rows.push({
