@@ -52,6 +52,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/audit.md": ["packages/node/test/cli/audit.all.test.ts"],
   "docs/bridge.md": [GUIDES],
   "docs/byzantine-access.md": ["packages/node/test/cluster/byzantine-access.all.test.ts"],
+  "docs/client.md": ["scripts/first-hour.all.test.ts"],
   "docs/compose.md": ["deploy/test/compose.ts"],
   "docs/configuration.md": [GUIDES],
   "docs/encryption.md": [GUIDES],

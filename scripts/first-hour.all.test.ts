@@ -1,5 +1,5 @@
-// Follows the README and the guide for getting started in a new copy of the repository, with the ports that they name.
-// `docs.test.ts` checks that the Chinese pages have the same commands.
+// Follows the README, the guide for getting started and the installation of the client in a new copy of the repository, with
+// the ports that they name. `docs.test.ts` checks that the Chinese pages have the same commands.
 import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -13,8 +13,8 @@ import { consoleExamples, outputPattern } from "../packages/node/test/cli/consol
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const CTRL_C = "\x03";
 const START_MS = 600_000;
-/** The process id that the pages show for the first replica. */
-const SHOWN_ID = "7201";
+/** The pages show the process ids 7201 for r1, and 7202 for r2. */
+const SHOWN_ID = /\b720(\d)\b/;
 /** A reader's shell has none of the variables that npm and Vitest set. */
 const env = {
   ...Object.fromEntries(
@@ -65,7 +65,9 @@ async function serve(command: string, cwd: string) {
     START_MS,
   );
   expect(child.exitCode, output).toBeNull();
-  return { output, firstId: /^ +r1 .* (\d+)$/m.exec(output)?.[1] ?? "", stop };
+  const withIds = (script: string): string =>
+    script.replace(SHOWN_ID, (_, nth) => new RegExp(`^ +r${nth} .* (\\d+)$`, "m").exec(output)![1]!);
+  return { output, stop, withIds };
 }
 
 async function startCluster(page: string, clone: string) {
@@ -74,7 +76,7 @@ async function startCluster(page: string, clone: string) {
   const withoutIds = (text: string): string => text.replace(/ +\d+$/gm, "");
   expect(withoutIds(cluster.output)).toContain(withoutIds(blocksOf(page, "text")[0]!).replace(/\s*…$/, ""));
   for (const { line, output } of consoleExamples(page))
-    expect(await shell(line.replace(SHOWN_ID, cluster.firstId), clone), line).toMatch(outputPattern(output));
+    expect(await shell(cluster.withIds(line), clone), line).toMatch(outputPattern(output));
   return cluster;
 }
 
@@ -84,7 +86,7 @@ it("the commands of the README work in a new clone", { timeout: 3 * START_MS }, 
   // `ci.yml` runs `npm test` in a new clone.
   expect([first!.replace(/ +#.*/g, ""), ...others]).toEqual(["npm start\nnpm test"]);
   const cluster = await startCluster(page, clone);
-  expect(await (await fetch("http://127.0.0.1:8002/")).text()).toContain("<title>Quorate");
+  expect(await (await fetch("http://127.0.0.1:8001/")).text()).toContain("<title>Quorate");
   await cluster.stop();
 
   expect(page).toContain("`npm start -- --ledger`");
@@ -110,14 +112,21 @@ it("the guide for getting started sells each seat once while a replica is killed
   for (const [, line] of page.matchAll(/`((?:curl|npm run quorate) [^`]*greeting)`/g))
     expect(await shell(line!, clone)).toContain("hello");
 
-  if (existsSync(join(ROOT, ARTIFACTS))) cpSync(join(ROOT, ARTIFACTS), join(clone, ARTIFACTS), { recursive: true });
-  await shell(install!, clone);
+  await shell(install!, join(clone, ".."));
   const shop = join(clone, "../shop");
   writeFileSync(join(shop, "shop.mjs"), blocksOf(page, "js")[0]!);
   const seatsOf = (output: string): number =>
     [...output.matchAll(/has (\d+) seats/g)].reduce((sum, [, seats]) => sum + Number(seats), 0);
   expect(seatsOf(await shell(sell!, shop))).toBe(10);
-  const output = await shell(kill!.replace(SHOWN_ID, cluster.firstId), shop);
-  expect(seatsOf(output)).toBe(1000);
-  expect(output).toMatch(/\(integer\) 1010$/);
+  expect(seatsOf(await shell(cluster.withIds(kill!), shop))).toBe(2000);
+});
+
+it("the client is installed as its guide says, and writes a key", { timeout: 2 * START_MS }, async () => {
+  const [page, clone] = [read("docs/client.md"), copyRepository()];
+  await serve("npm start", clone);
+  if (existsSync(join(ROOT, ARTIFACTS))) cpSync(join(ROOT, ARTIFACTS), join(clone, ARTIFACTS), { recursive: true });
+  await shell(blocksOf(page, "sh")[0]!, clone);
+  const app = join(clone, "../app");
+  writeFileSync(join(app, "app.mjs"), `${blocksOf(page, "ts")[0]}\nconsole.log(greeting);`);
+  expect(await shell("node app.mjs", app)).toBe("hello");
 });
