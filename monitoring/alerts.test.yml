@@ -73,7 +73,7 @@ tests:
           - exp_labels: { severity: critical, kind: can-stop, member: paris }
             exp_annotations:
               summary: "The seat of paris endangers the cluster: can-stop"
-              description: Run `quorate stake list`, and follow "Alerts" in docs/stake.md.
+              description: Run `quorate stake list`, and follow "Alerts" in docs/reference/stake.md.
   - interval: 1h
     input_series:
       - { series: 'quorate_disk_free_bytes{instance="a"}', values: "2000-1x48" }

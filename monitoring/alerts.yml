@@ -94,13 +94,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The state of {{ $labels.instance }} differs from that of another replica
-          description: Follow "Replicas have different states" in docs/operations.md, and report the problem.
+          description: Follow "Replicas have different states" in docs/repair.md, and report the problem.
       - alert: QuorateStakeAtRisk
         expr: max by (kind, member) (quorate_stake_alert) > 0
         labels: { severity: critical }
         annotations:
           summary: "The seat of {{ $labels.member }} endangers the cluster: {{ $labels.kind }}"
-          description: Run `quorate stake list`, and follow "Alerts" in docs/stake.md.
+          description: Run `quorate stake list`, and follow "Alerts" in docs/reference/stake.md.
       - alert: QuorateEtcdHistoryGrows
         # Above 1 GiB. Only a compaction lowers the gauge, and resets() counts each decrease.
         expr: >-

@@ -11,12 +11,15 @@ import { main as runSim } from "../packages/sim/src/cli/main.ts";
 import { anchorOf } from "./anchor.mjs";
 import { commandPages } from "./command-pages.ts";
 import { figureFiles } from "./figures/figures.ts";
+import { referencePages } from "./reference-pages.ts";
 import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const GUIDES = "packages/node/test/cli/guides.all.test.ts";
 const ETCD_PAGES = "packages/node/test/cli/etcd-pages.all.test.ts";
 const REDIS_PAGES = "services/redis/test/redis-page.all.test.ts";
+const ONE_CLUSTER = "packages/node/test/cli/one-cluster.all.test.ts";
+const VOTE_PAGES = "packages/node/test/cli/votes-docs.all.test.ts";
 const SKIPPED = ["node_modules", ".git", ".campaign", "dist"];
 
 function markdownIn(folder: string): string[] {
@@ -50,6 +53,7 @@ function shellLines(text: string): string[] {
 const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "README.md": ["scripts/first-hour.all.test.ts"],
   "docs/audit.md": ["packages/node/test/cli/audit.all.test.ts"],
+  "docs/backup.md": [GUIDES, ONE_CLUSTER],
   "docs/bridge.md": [GUIDES],
   "docs/byzantine-access.md": ["packages/node/test/cluster/byzantine-access.all.test.ts"],
   "docs/client.md": ["scripts/first-hour.all.test.ts"],
@@ -63,22 +67,24 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/files.md": ["services/redis/test/programs/juicefs.all.test.ts"],
   "docs/founding.md": ["scripts/deploy-pages.all.test.ts"],
   "docs/getting-started.md": ["scripts/first-hour.all.test.ts"],
+  "docs/grants.md": [VOTE_PAGES],
   "docs/http.md": ["services/http/test/docs.test.ts"],
   "docs/kubernetes.md": ["deploy/test/kubernetes.ts"],
-  "docs/ledger.md": [
-    "services/ledger/test/module/payments.test.ts",
-    "services/ledger/test/programs/tools.all.test.ts",
-    GUIDES,
-  ],
-  "docs/members.md": ["packages/node/test/members/verbs.all.test.ts", GUIDES],
+  "docs/ledger.md": ["services/ledger/test/programs/tools.all.test.ts", GUIDES],
+  "docs/locks.md": [REDIS_PAGES, ONE_CLUSTER],
+  "docs/members.md": ["packages/node/test/members/verbs.all.test.ts", GUIDES, ONE_CLUSTER],
   "docs/moving-in.md": ["services/ledger/test/moving-in.ts"],
   "docs/observers.md": ["packages/node/test/members/observers.all.test.ts"],
-  "docs/operations.md": ["packages/node/test/cli/recover.all.test.ts", GUIDES],
+  "docs/operations.md": [GUIDES],
   "docs/performance.md": [GUIDES],
   "docs/receipts.md": ["packages/node/test/client/receipts.all.test.ts"],
+  "docs/recover.md": ["packages/node/test/cli/recover.all.test.ts"],
   "docs/redis.md": [REDIS_PAGES, GUIDES],
   "docs/reference/dag-files.md": ["packages/sim/src/cli/main.all.test.ts"],
   "docs/reference/histories.md": ["packages/sim/src/cli/main.all.test.ts"],
+  "docs/reference/redis.md": [REDIS_PAGES, GUIDES],
+  "docs/reference/stake.md": ["packages/node/test/cli/stake-page.all.test.ts"],
+  "docs/repair.md": [GUIDES],
   "docs/retries.md": [REDIS_PAGES],
   "docs/s3.md": ["packages/node/test/deploy/s3.all.test.ts"],
   "docs/search.md": ["services/search/test/module/docs.test.ts"],
@@ -88,8 +94,8 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/tls.md": ["packages/node/test/cli/tls-page.all.test.ts", GUIDES],
   "docs/traces.md": ["services/ledger/test/programs/tools.all.test.ts"],
   "docs/upgrades.md": ["packages/node/test/levels/upgrade.all.test.ts"],
-  "docs/users.md": [REDIS_PAGES],
-  "docs/votes.md": ["packages/node/test/cli/votes-docs.all.test.ts"],
+  "docs/users.md": [REDIS_PAGES, ONE_CLUSTER],
+  "docs/votes.md": [VOTE_PAGES, ONE_CLUSTER],
 };
 
 describe("documentation", () => {
@@ -110,10 +116,13 @@ describe("documentation", () => {
     for (const [path, text] of figureFiles()) expect(textOf(path), path).toBe(text);
   });
 
+  it("has the errors, limits and settings of the code (run `npm run docs` to write them again)", () => {
+    for (const [path, text] of referencePages()) expect(textOf(`docs/${path}`), path).toBe(text);
+  });
+
   it.each([
     ["README.zh.md", "README.md"],
-    ["docs/zh/getting-started.md", "docs/getting-started.md"],
-    ["docs/zh/quorums.md", "docs/quorums.md"],
+    ...readdirSync(join(root, "docs/zh")).map((name) => [`docs/zh/${name}`, `docs/${name}`]),
   ])("%s has the code, the sections, the figures and the links of %s", (...paths) => {
     const [chinese, english] = paths.map((path) => {
       const text = textOf(path);
@@ -135,16 +144,22 @@ describe("documentation", () => {
     expect(guides.filter((path) => !textOf("docs/README.md").includes(`(${relative("docs", path)})`))).toEqual([]);
   });
 
-  it("mentions feature levels in no guide but that for upgrades", () => {
-    const isReference = /^(CHANGELOG|CONTRIBUTING|docs\/(commands\.md|decisions\/|reference\/))/;
+  it("mentions feature levels only for upgrades, for contributors, and in generated pages", () => {
+    const isReference = /^(CHANGELOG|CONTRIBUTING|docs\/(commands\.md|decisions\/|reference\/(errors|specification)))/;
     const mentions = pages.filter(({ path, text }) => !isReference.test(path) && /feature\s+level/i.test(text));
     expect(mentions.map(({ path }) => path)).toEqual(["docs/upgrades.md"]);
+  });
+
+  it("names learners only for contributors, and in generated pages", () => {
+    const isExempt = /^docs\/(architecture|commands|decisions|protocol|simulator|reference\/(errors|specification))/;
+    const forUsers = pages.filter(({ path }) => /^(README|docs\/)/.test(path) && !isExempt.test(path));
+    expect(forUsers.filter(({ text }) => /\blearner/i.test(text)).map(({ path }) => path)).toEqual([]);
   });
 
   it("leads from a use to each example, and names only commands that exist", () => {
     const uses = textOf("docs/uses.md");
     for (const { path } of pages) if (/^examples\/.*README/.test(path)) expect(uses).toContain(`(../${path})`);
-    const reference = [...commandPages().values(), textOf("docs/redis.md")].join("\n");
+    const reference = [...commandPages().values(), textOf("docs/reference/redis.md")].join("\n");
     for (const [, name] of uses.matchAll(/`([A-Z.]+)`/g))
       expect(reference).toMatch(new RegExp(`### ${name}\n|\`${name}\``));
   });

@@ -10,7 +10,7 @@ import { parse, stringify } from "yaml";
 const folder = join(dirname(fileURLToPath(import.meta.url)), "../monitoring");
 const read = (path: string): string => readFileSync(join(folder, path), "utf8");
 /** The reference page lists all metrics; another test compares it with the code. */
-const operations = read("../docs/operations.md");
+const reference = read("../docs/reference/metrics.md");
 
 interface Panel {
   readonly title: string;
@@ -31,7 +31,7 @@ describe("monitoring", () => {
       name.replace(/_bucket$/, ""),
     );
     expect(names.length).toBeGreaterThan(30);
-    for (const name of names) expect(operations).toContain(`\`${name}\``);
+    for (const name of names) expect(reference).toContain(`\`${name}\``);
   });
 
   it("has a dashboard without overlapping panels", () => {

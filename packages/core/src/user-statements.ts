@@ -1,4 +1,4 @@
-// The bytes that the key of a user signs. `@quorate/client/keys` builds the same ones, and docs/byzantine-access.md specifies them.
+// The bytes that the key of a user signs. `@quorate/client/keys` builds the same ones, and docs/reference/byzantine-access.md specifies them.
 import { concatBytes, encodeUtf8 } from "./bytes.ts";
 
 /** `cluster` is the hash of the genesis, in hex. `command` is encoded without its signature. */

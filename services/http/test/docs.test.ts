@@ -1,4 +1,4 @@
-// Runs the examples of docs/http.md, and compares its tables with the code.
+// Runs the examples of docs/http.md, and compares the tables of docs/reference/http.md with the code.
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
@@ -9,7 +9,8 @@ import { problem } from "../src/problem.ts";
 import { ROUTES } from "../src/routes.ts";
 import { openServer } from "./open-server.ts";
 
-const page = readFileSync(new URL("../../../docs/http.md", import.meta.url), "utf8");
+const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8");
+const page = read("docs/http.md") + read("docs/reference/http.md");
 const run = promisify(execFile);
 
 const examples = consoleExamples(page);

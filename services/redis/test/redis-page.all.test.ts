@@ -1,8 +1,6 @@
-// docs/redis.md tells the truth: its examples are run as they stand, and print what they say; its tables are those of the
-// code.
+// The examples of docs/redis.md and docs/reference/redis.md print what the pages show, and their tables are those of the code.
 
 import { readFileSync } from "node:fs";
-import { VALUE_BYTES_MAX } from "@quorate/core";
 import { DEFAULT_CONFIG, STEP_LIMIT_MAX, STEP_LIMIT_MIN } from "@quorate/machine";
 import {
   type Access,
@@ -18,7 +16,6 @@ import { testHost } from "@quorate/test-kit/host";
 import { createLocalCluster } from "quorate";
 import { describe, expect, it } from "vitest";
 import { consoleExamples, outputPattern } from "../../../packages/node/test/cli/console-examples.ts";
-import { SCRIPT_MEMORY_BYTES } from "../src/module/scripts/run-script.ts";
 import { UNSUPPORTED_COMMANDS } from "../src/server/commands/server.ts";
 import { DEFAULT_REDIS_LIMITS } from "../src/server/limits.ts";
 import { startRedisServer } from "../src/server/redis-server.ts";
@@ -26,7 +23,7 @@ import { SERVER_COMMANDS } from "../src/server/router.ts";
 import { has, run } from "./programs/tools.ts";
 
 const read = (name: string): string => readFileSync(new URL(`../../../docs/${name}`, import.meta.url), "utf8");
-const page = read("redis.md");
+const page = read("redis.md") + read("reference/redis.md");
 
 /** A new cluster of three; answers the ports of its Redis servers. */
 async function openCluster(): Promise<readonly number[]> {
@@ -67,9 +64,10 @@ const REASONS = Object.keys({
 
 describe("docs/redis.md", () => {
   it.skipIf(!has("redis-cli")).for([
-    ["itself", page, 12],
+    ["itself", page, 7],
+    ["docs/locks.md", read("locks.md"), 4],
     ["docs/tenants.md", read("tenants.md"), 5],
-    ["docs/users.md", read("users.md"), 3],
+    ["docs/users.md", read("users.md"), 6],
     ["docs/retries.md", read("retries.md"), 1],
   ] as const)("shows what the examples print in %s", async ([, text, least]) => {
     const [ports, examples] = [await openCluster(), consoleExamples(text)];
@@ -112,32 +110,14 @@ describe("docs/redis.md", () => {
     for (const name of about) expect(own).toContain(name.split(" ")[0]);
   });
 
+  // The other limits are in docs/reference/limits.md, which is generated.
   it("has the limits as they are", () => {
-    const limits = DEFAULT_REDIS_LIMITS;
-    const kibi = (bytes: number): string => `${bytes / 1024} KiB`;
-    const mebi = (bytes: number): string => `${bytes / 1024 / 1024} MiB`;
     const count = (value: number): string => value.toLocaleString("en-US");
-    for (const row of [
-      `| a value | ${mebi(DEFAULT_CONFIG.valueBytesMax)}, or [up to ${mebi(VALUE_BYTES_MAX)}](#larger-values) |`,
-      `| different large values that one command reads | ${mebi(DEFAULT_CONFIG.readBytesPerCommit)} |`,
-      `| one command, transactions whole | ${mebi(DEFAULT_CONFIG.commandBytesMax)}, ${count(DEFAULT_CONFIG.argumentsMax)} words |`,
-      `script or transaction | ${count(DEFAULT_CONFIG.stepsPerCommand)} steps; in Byzantine mode at least ${count(DEFAULT_CONFIG.stepsPerByzantineCommand)} |`,
-      `| records that one command writes, and small ones that it reads | ${mebi(DEFAULT_CONFIG.recordBytesPerCommand)} |`,
-      `| strings and tables that a script creates | ${mebi(SCRIPT_MEMORY_BYTES)} |`,
-      `| a reply | ${mebi(DEFAULT_CONFIG.replyBytesMax)}; in a write or behind one ${mebi(DEFAULT_CONFIG.replyBytesPerCommit)} |`,
-      `| commands in a transaction | ${count(DEFAULT_CONFIG.transactionCommandsMax)} |`,
-      `| keys watched at once | ${mebi(DEFAULT_CONFIG.commandBytesMax)} |`,
-      `from ${count(STEP_LIMIT_MIN)} to ${count(STEP_LIMIT_MAX)}`,
-      `| a request as it is received | ${mebi(limits.requestBytesMax)}, ${count(limits.wordsMax)} words |`,
-      `| a line typed | ${kibi(limits.inlineBytesMax)} |`,
-      `| unanswered commands of a connection | ${count(limits.pendingMax)}, or ${mebi(limits.pendingBytesMax)} |`,
-      `| answers that a client does not read | ${mebi(limits.unsentBytesSoft)}; ${mebi(limits.unsentBytesMax)} |`,
-      `| all connections together | 512 MiB, or a quarter of the process's heap if that is less |`,
-      `| connections | ${count(limits.clientsMax)} |`,
-      `| no progress: half a request, or nothing read | ${limits.stallMs / 1000} s |`,
-    ])
-      expect(page).toContain(row);
-    expect(limits.openingMs).toBe(3000);
+    expect(page).toContain(`from ${count(STEP_LIMIT_MIN)} to ${count(STEP_LIMIT_MAX)}`);
+    expect(page).toContain(
+      "| all connections together | 512 MiB, or a quarter of the process's heap if that is less |",
+    );
+    expect(DEFAULT_REDIS_LIMITS.openingMs).toBe(3000);
     expect(page).toContain("three seconds at most");
   });
 });

@@ -1,4 +1,4 @@
-// A `fetch` that acts as a key user: it signs in, and signs each command. docs/byzantine-access.md specifies the signed bytes.
+// A `fetch` that acts as a key user: it signs in, and signs each command. docs/reference/byzantine-access.md specifies the signed bytes.
 import type { CommandRequest, CommandsRequest, EndsReport, JsonWord } from "../base/api.ts";
 import { fromBase64, toBase64, toBytes, type Word } from "../base/command.ts";
 import { QuorateError } from "../base/errors.ts";

@@ -1,4 +1,4 @@
-// Keys of voters, and their signatures. docs/votes.md specifies the signed bytes.
+// Keys of voters, and their signatures. docs/reference/votes.md specifies the signed bytes.
 //
 // The digest is computed from the terms that the caller sees. A replica could send the digest of another vote with them.
 import { fromBase64, toBase64, toBytes, type Word } from "../base/command.ts";

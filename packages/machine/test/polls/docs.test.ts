@@ -6,8 +6,8 @@ import { NUMBERS_MAX } from "../../src/features/votes/median.ts";
 import { COMMANDS_BYTES_MAX, SUBJECT_BYTES_MAX } from "../../src/features/votes/open.ts";
 import { VOTERS_MAX, WEIGHT_MAX } from "../../src/features/votes/panels.ts";
 
-it("docs/votes.md states the real limits", () => {
-  const page = readFileSync(new URL("../../../../docs/votes.md", import.meta.url), "utf8");
+it("docs/reference/limits.md states the real limits", () => {
+  const page = readFileSync(new URL("../../../../docs/reference/limits.md", import.meta.url), "utf8");
   const stated = [...page.matchAll(/\| ([\d,]+) \|$/gm)].map(([, number]) => Number(number!.replaceAll(",", "")));
   const { stepsPerVote, panelsPerUserMax, openVotesPerUserMax, votesPerUserMax } = DEFAULT_CONFIG;
   const sizes = [

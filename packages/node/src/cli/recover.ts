@@ -25,7 +25,7 @@ export function addRecover(program: Command, context: Context): void {
       `
 Stop all members, and run the command on the machine of a survivor. It reads the state and the block log there.
 apply writes the folder of a new cluster with this one member; quorate member add makes it larger. It deletes nothing,
-and you can repeat it after an interruption. The old replica then refuses to start. See docs/operations.md.
+and you can repeat it after an interruption. The old replica then refuses to start. See docs/recover.md.
 
 Exit codes:
   ${EXIT.ok} done; ${EXIT.failed} refused, and nothing changed; ${EXIT.configuration} no data; ${EXIT.corruption} only corrupt data; ${EXIT.dataDirectoryInUse} the replica still runs

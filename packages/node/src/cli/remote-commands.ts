@@ -150,7 +150,7 @@ Findings, most severe first:
   warning   the cluster works, but tolerates fewer failures than configured
   note      for information
   A replica reports its own links only. If members disagree, ask each of them with --url.
-  See docs/operations.md for each finding.
+  See docs/reference/findings.md for each finding.
 
 Exit codes:
   ${EXIT.ok} no critical finding; ${EXIT.unavailable} a critical finding, or no replica responded

@@ -164,7 +164,7 @@ function printConfigFile(member: NewMember, { members, durability, genesis, secu
   const servers = Object.entries(printServers(member)).map(
     ([name, address]) => `\n${name}:\n  listen: ${quote(address)}\n${more(name)}`,
   );
-  return `# Member ${member.name} of cluster ${genesis.clusterId}. docs/configuration.md lists all settings.
+  return `# Member ${member.name} of cluster ${genesis.clusterId}. docs/reference/settings.md lists all settings.
 # Environment variables override this file, and flags override both.
 member: ${quote(member.name)}
 genesis: ${GENESIS_FILE}

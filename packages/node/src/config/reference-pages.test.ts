@@ -1,4 +1,4 @@
-// The tables in docs/configuration.md and docs/operations.md match the code.
+// The file in docs/configuration.md and the table in docs/reference/metrics.md match the code.
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { scheduleBackups } from "@quorate/replica";
@@ -10,9 +10,8 @@ import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import { describe, expect, it } from "vitest";
 import { parseDocument } from "yaml";
 import { statusReport } from "../../../replica/test/status-report.ts";
-import { EXIT_MEANINGS } from "../cli/base/exit-code.ts";
 import { EXAMPLE_GENESIS, SERVERS, SERVICES } from "../services/services.ts";
-import { CONFIG_SCHEMA, flagOf, SETTINGS, variableOf } from "./settings.ts";
+import { CONFIG_SCHEMA } from "./settings.ts";
 
 const page = (name: string) => readFileSync(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8");
 
@@ -28,36 +27,14 @@ function tableBelow(text: string, head: string): readonly string[] {
   );
 }
 
-const cell = (text: string) => text.replaceAll("|", "\\|");
-
 describe("docs/configuration.md", () => {
-  it("lists every setting", () => {
-    const rows = SETTINGS.map(({ key, help, value, default: fallback }) => {
-      const flag = value === undefined ? `--${flagOf(key)}` : `--${flagOf(key)} ${value}`;
-      const cells = [
-        `\`${key}\``,
-        `\`${cell(flag)}\``,
-        `\`${variableOf(key)}\``,
-        fallback ? `\`${fallback}\`` : "",
-        help,
-      ];
-      return `| ${cells.join(" | ")} |`.replaceAll("|  |", "| |");
-    });
-    expect(tableBelow(page("configuration"), "| key | flag | variable | default | |")).toEqual(rows);
-  });
-
   it("shows a valid file", () => {
     const [, example = ""] = /```yaml\n([\s\S]*?)```/.exec(page("configuration")) ?? [];
     expect(CONFIG_SCHEMA.safeParse(parseDocument(example).toJS()).error).toBeUndefined();
   });
 });
 
-describe("docs/operations.md", () => {
-  it("lists every exit code", () => {
-    const rows = EXIT_MEANINGS.map(([code, meaning]) => `| ${code} | ${meaning} |`);
-    expect(tableBelow(page("operations"), "| code | |").slice(0, rows.length)).toEqual(rows);
-  });
-
+describe("docs/reference/metrics.md", () => {
   it("lists every metric", async () => {
     const made = createMetrics();
     const { instruments } = made;
@@ -102,6 +79,6 @@ describe("docs/operations.md", () => {
       return `| \`${name}\` | ${type} | ${help} |`;
     });
     expect(rows.length).toBeGreaterThan(40);
-    expect([...tableBelow(page("operations"), "| name | type | |")].sort()).toEqual(rows.sort());
+    expect([...tableBelow(page("reference/metrics"), "| name | type | |")].sort()).toEqual(rows.sort());
   });
 });

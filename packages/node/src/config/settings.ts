@@ -1,5 +1,5 @@
-// The settings of a replica. File keys, variables, flags, their help and the JSON Schema follow from this table; a test
-// compares docs/configuration.md with it.
+// The settings of a replica. File keys, variables, flags, their help and the JSON Schema follow from this table, and so
+// does docs/reference/settings.md.
 
 import { isS3Endpoint, isS3Region, parseS3Url } from "@quorate/replica";
 import { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";

@@ -24,8 +24,13 @@ function blocks<Name extends string>(path: string, ...names: readonly Name[]): R
 const startThree = (shell: Shell, parent: string, line = START) =>
   Promise.all([..."abc"].map((name, at) => shell.serve(line, { machine: at + 1, folder: `${parent}/${name}` })));
 
-it("the cluster of the operations guide is examined, rebuilt, backed up and restored, and gets a spare", async () => {
-  const page = blocks("docs/operations.md", "init", "start", "backUp", "restore", "examine", "rebuild");
+it("the cluster of the guides for operators is examined, rebuilt, backed up and restored, and gets a spare", async () => {
+  // `one-cluster.all.test.ts` runs the blocks with the name `local`.
+  const page = {
+    ...blocks("docs/operations.md", "init", "start"),
+    ...blocks("docs/backup.md", "backUp", "restore", "local"),
+    ...blocks("docs/repair.md", "examine", "rebuild"),
+  };
   const shell = await openShell();
   await shell.run(page.init);
   const [a, ...others] = await startThree(shell, "cluster", page.start);
@@ -35,7 +40,7 @@ it("the cluster of the operations guide is examined, rebuilt, backed up and rest
   const rebuilt = await shell.serve(page.rebuild, { folder: "cluster/a" });
   await shell.run(page.backUp);
 
-  const [add, join] = blocks("docs/members.md", "spare").spare.split("\n");
+  const [add, join] = blocks("docs/members.md", "local", "spare").spare.split("\n");
   const [TOKEN = ""] = /qj1\S+/.exec(await shell.run(add!)) ?? [];
   const spare = await shell.serve(join!, { machine: 4, names: { TOKEN }, until: /spare/ });
   await expect.poll(() => shell.run("quorate member list"), { timeout: 60_000 }).toMatch(/^ +s +spare/m);
@@ -94,7 +99,7 @@ it("the commands that check a configuration print what the guide shows", async (
 });
 
 it.runIf(redisVersion() !== undefined)("a cluster with larger values imports Redis, and becomes a cache", async () => {
-  const page = blocks("docs/redis.md", "import", "cache", "init");
+  const page = { ...blocks("docs/redis.md", "import", "cache"), ...blocks("docs/reference/redis.md", "init") };
   const [shell, old] = [await openShell(), await RedisServer.start()];
   await (await RespClient.connect(old.port)).run("SET", "a", "moved");
   await shell.run(page.init);

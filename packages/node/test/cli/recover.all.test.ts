@@ -1,4 +1,4 @@
-// Follows "When a quorum of disks is lost" of docs/operations.md after that failure, and counts the data.
+// Follows docs/recover.md after a quorum of disks is lost, and counts the data.
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,15 +8,14 @@ import { expect, it } from "vitest";
 import { outputPattern } from "./console-examples.ts";
 import { type Run, run, start } from "./run.ts";
 
-const page = readFileSync(new URL("../../../../docs/operations.md", import.meta.url), "utf8");
-const section = page.split("### When a quorum of disks is lost")[1]!.split("\n## ")[0]!;
+const page = readFileSync(new URL("../../../../docs/recover.md", import.meta.url), "utf8");
 
 /** The words of the example that begins with `quorate VERB`, and its output. */
 function example(verb: string, names: Readonly<Record<string, string>>) {
   const [, line = "", output = ""] = new RegExp(
     `^\\w+\\$ quorate (${verb}.*?)(?: &)?\n([^$\`]*?)^(?:\\w+\\$|\`)`,
     "m",
-  ).exec(section)!;
+  ).exec(page)!;
   return { argv: line.split(" ").map((word) => names[word] ?? word), output: outputPattern(output.trim()) };
 }
 

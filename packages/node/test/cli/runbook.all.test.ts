@@ -1,4 +1,4 @@
-// Causes the failures in the table "Repair" of docs/operations.md, looks for the symptoms that it names, and runs its commands.
+// Causes the failures in the table "Repair" of docs/repair.md, looks for the symptoms that it names, and runs its commands.
 import { execFile } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,13 +14,13 @@ interface Entry {
   readonly commands: readonly string[];
 }
 
-const page = readFileSync(new URL("../../../../docs/operations.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../../docs/repair.md", import.meta.url), "utf8");
 const START = "quorate start --config quorate.yaml";
 
 /** The row about that failure. */
 function entryOf(what: string): Entry {
   const row = page.split("\n").find((line) => line.startsWith(`| ${what}`));
-  if (row === undefined) throw new Error(`docs/operations.md does not say what to do: ${what}`);
+  if (row === undefined) throw new Error(`docs/repair.md does not say what to do: ${what}`);
   const [, , symptoms = "", commands = ""] = row.split("|");
   const codes = (cell: string): string[] => [...cell.matchAll(/`([^`]+)`/g)].map(([, code]) => code!);
   return { symptoms: codes(symptoms), commands: codes(commands).filter((code) => code.startsWith("quorate ")) };

@@ -7,9 +7,10 @@ import { freeOffset, freePorts, temporaryDirectory, waitUntil } from "@quorate/t
 import { expect, it, onTestFinished } from "vitest";
 import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { consoleExamples, outputPattern } from "./console-examples.ts";
+import { readPage } from "./page-shell.ts";
 import { start } from "./run.ts";
 
-const PAGE = readFileSync(new URL("../../../../docs/stake.md", import.meta.url), "utf8");
+const PAGE = readPage("docs/stake.md") + readPage("docs/reference/stake.md");
 const WAIT_MS = 240_000;
 const OPTIONS = { timeout: 900_000 };
 /** Of the test accounts 0 and 9. */

@@ -1,4 +1,4 @@
-// Runs the examples of votes in the README and in docs/votes.md, on five replicas, as `npm start` has.
+// Runs the examples of votes in the README and in their guides, on five replicas, as `npm start` has.
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -33,17 +33,28 @@ async function runExamples(page: string): Promise<string> {
   const url = `http://${address(0, "http")}`;
   const directory = temporaryDirectory("keys");
 
-  async function run(line: string): Promise<string> {
+  let id = "";
+
+  /** `redis-cli` prints the types of replies only to a terminal. */
+  async function run(line: string, isTerminal = true): Promise<string> {
+    if (line.startsWith("ID=")) {
+      id = await run(line.slice("ID=$(".length, -1), false);
+      return "";
+    }
     const [inner, innerLine] = /\$\((.*?)\)/.exec(line) ?? [];
     if (inner !== undefined) return await run(line.replace(inner, await run(innerLine!)));
-    const [program, ...words] = splitLine(line).map((word) => (word.endsWith(".pem") ? join(directory, word) : word));
+    const [program, ...words] = splitLine(line.replace("$ID", id)).map((word) =>
+      word.endsWith(".pem") ? join(directory, word) : word,
+    );
     if (program === "quorate") {
       const { code, output } = start(words, { env: { QUORATE_URL: url } });
       expect(await code, output.stderr).toBe(0);
       return output.stdout.trim();
     }
     const port = address(Number(words[1]) - 7001, "redis").split(":")[1]!;
-    return (await promisify(execFile)(program!, ["--no-raw", ...words.with(1, port)])).stdout.trim();
+    return (
+      await promisify(execFile)(program!, [isTerminal ? "--no-raw" : "--raw", ...words.with(1, port)])
+    ).stdout.trim();
   }
 
   for (const { line, output } of consoleExamples(page)) expect(await run(line), line).toMatch(outputPattern(output));
@@ -59,6 +70,10 @@ describe.skipIf(!hasRedisCli)("the examples of votes", () => {
     expect(lines.length).toBeLessThanOrEqual(5);
     expect(new Set(lines.map((line) => /^redis-cli -p (\d+)/.exec(line)![1])).size).toBe(3);
     await runExamples(section);
+  });
+
+  it("in docs/grants.md show the real output", async () => {
+    await runExamples(read("docs/grants.md"));
   });
 
   it("in docs/votes.md show the real output", async () => {

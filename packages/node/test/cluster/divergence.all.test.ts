@@ -1,5 +1,5 @@
 // An unguarded module that is not deterministic makes the states of replicas differ. The tests follow the messages and
-// docs/operations.md.
+// docs/repair.md.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defineModule } from "@quorate/machine";
@@ -15,7 +15,7 @@ import { read, replyValue, wordsOf, write } from "../power/requests.ts";
 
 const NAMES = ["a", "b", "c"];
 const KEYS = 200;
-const page = readFileSync(new URL("../../../../docs/operations.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../../docs/repair.md", import.meta.url), "utf8");
 
 /** Creates a cluster with this command. `dice.roll` stores another number on each member. */
 async function createCluster(command: readonly string[], rolls: readonly number[]) {

@@ -1,4 +1,4 @@
-// Small requests that need much memory. Three replicas with the default limits and the heap that docs/redis.md names survive them.
+// Small requests that need much memory. Three replicas with the default limits and the heap that docs/reference/redis.md names survive them.
 import { RespClient, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, expect, it } from "vitest";

@@ -1,4 +1,4 @@
-// The metrics of a replica. Its servers add their own with `instruments`. docs/operations.md lists all.
+// The metrics of a replica. Its servers add their own with `instruments`. docs/reference/metrics.md lists all.
 import type { StatusReport } from "@quorate/client/api";
 import type { Census } from "@quorate/machine";
 import type { Instruments } from "@quorate/server";

@@ -1,7 +1,7 @@
 // Measures the steps of a start, for the log.
 import type { Millis } from "@quorate/core";
 
-/** In their order. docs/operations.md, "A slow start", describes them. */
+/** In their order. docs/reference/replica.md, "A slow start", describes them. */
 export type StartStep = "program" | "servers" | "log" | "state" | "verify" | "records" | "replay" | "catchUp";
 
 export interface StepDurations {

@@ -1,4 +1,4 @@
-// The payment script of docs/ledger.md takes money exactly if it writes the order.
+// The payment script of docs/payments.md takes money exactly if it writes the order.
 import { readFileSync } from "node:fs";
 import { printReply } from "@quorate/machine";
 import { replyValue } from "@quorate/sim";
@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { COUNTER, type Fields, FUNDS, REVERTER, type Signed, SLOWEST, Wallet } from "../wallet.ts";
 import { LedgerDriver } from "./driver.ts";
 
-const PAGE = readFileSync(new URL("../../../../docs/ledger.md", import.meta.url), "utf8");
+const PAGE = readFileSync(new URL("../../../../docs/payments.md", import.meta.url), "utf8");
 const SCRIPT = /```lua\n(.*?)```/s.exec(PAGE)![1]!;
 const SHOP = new Wallet(3).address;
 /** Gas has a price, so that a failed transaction would cost money too. */

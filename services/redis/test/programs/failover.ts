@@ -1,4 +1,4 @@
-// A client with the options of docs/redis.md must continue on another replica while its own stays dead.
+// A client with the options of docs/reference/redis.md must continue on another replica while its own stays dead.
 //
 // The arguments of a client are `proxy` and one port, or `sentinel` and the ports of all replicas. It passes each line of its input
 // through a transaction, a script and BLPOP, and prints the result.

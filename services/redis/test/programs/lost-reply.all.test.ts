@@ -1,5 +1,5 @@
 // Which programs send a command again by themselves when its answer was lost, and with which options they do not: that
-// decides who may apply a command twice. docs/redis.md tells it, and is held against what happens here.
+// decides who may apply a command twice. docs/reference/redis.md tells it, and is held against what happens here.
 
 import { readFileSync } from "node:fs";
 import { byteString } from "@quorate/machine";
@@ -23,7 +23,7 @@ async function open() {
   return { port: proxy.port, applied };
 }
 
-const page = readFileSync(new URL("../../../../docs/redis.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../../docs/reference/redis.md", import.meta.url), "utf8");
 
 /** What the page says of a program: whether it sends again. */
 function documented(name: string): string | undefined {

@@ -1,4 +1,4 @@
-// Signed ballots. docs/votes.md specifies the signed bytes, and `@quorate/client/votes` builds the same ones.
+// Signed ballots. docs/reference/votes.md specifies the signed bytes, and `@quorate/client/votes` builds the same ones.
 //
 // Libraries disagree about unusual Ed25519 keys and signatures. So all replicas and the simulator use one implementation in plain
 // JavaScript, with fixed rules: canonical encodings only, no key of small order, and the equation with the cofactor.

@@ -1,4 +1,4 @@
-// The metrics of a relayer. docs/bridge.md lists them.
+// The metrics of a relayer. docs/reference/bridge.md lists them.
 import type { Progress } from "@quorate/ledger/bridge";
 import type { Instruments, SetValue } from "@quorate/server";
 

@@ -6,7 +6,7 @@ import { SETTINGS } from "../../config/settings.ts";
 /** `settings` are texts by key, as in flags. Relative paths start at the working directory. */
 export function printJoinConfig(settings: ReadonlyMap<string, string>, clusterId: string): string {
   const document = new Document({});
-  document.commentBefore = ` Member ${settings.get("member")} of cluster ${clusterId}. docs/configuration.md lists all settings.
+  document.commentBefore = ` Member ${settings.get("member")} of cluster ${clusterId}. docs/reference/settings.md lists all settings.
  Environment variables override this file, and flags override both.`;
   for (const { fromText = String, key, path } of SETTINGS) {
     const text = settings.get(key);

@@ -10,6 +10,6 @@ it("the chance of a third is that of a count by hand", () => {
 });
 
 it("the documentation shows the output for 20 % and 21 seats", () => {
-  const page = readFileSync(new URL("../../../../../docs/stake.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../../docs/reference/stake.md", import.meta.url), "utf8");
   expect(page).toContain(printTakeover(planTakeover({ percent: 20, honest: 80, seats: 21 })));
 });

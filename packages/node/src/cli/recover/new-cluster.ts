@@ -88,7 +88,7 @@ async function writeBackup(path: string, { encryptionKeys, genesis }: Member, { 
 function printConfig({ config, genesis, paths, settings }: Member, { epoch }: Survivor, clusterId: string): string {
   const document = new Document({});
   document.commentBefore = ` Member ${config.member} of cluster ${clusterId}, which continues cluster ${genesis.clusterId}.
- docs/configuration.md lists all settings. Environment variables override this file, and flags override both.`;
+ docs/reference/settings.md lists all settings. Environment variables override this file, and flags override both.`;
   for (const { key, origin, value } of settings)
     if (origin !== "default" && !OLD_SETTINGS.includes(key)) document.setIn(key.split("."), paths.get(key) ?? value);
   const configured = config.peers.addresses.get(config.member);

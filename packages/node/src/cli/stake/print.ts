@@ -3,7 +3,7 @@ import type { CandidateReport, StakeAlert, StakeReport } from "@quorate/ledger/s
 import { columns, counted, printTime } from "../base/text.ts";
 
 const AWAITS_USERS =
-  "No selection changes the seats until an administrator has a key, and each other user has a key or is bound to a member; see docs/stake.md";
+  "No selection changes the seats until an administrator has a key, and each other user has a key or is bound to a member; see docs/reference/stake.md";
 
 const ALERTS: Readonly<Record<StakeAlert["kind"], string>> = {
   "can-stop": "alone can stop the cluster; bond more to other candidates",

@@ -83,7 +83,7 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
     watch(replica, config, files.tls);
     if (config.durability !== "fsync") {
       const { durability } = config;
-      log.warn({ durability }, "this durability can lose acknowledged commands; see docs/operations.md");
+      log.warn({ durability }, "this durability can lose acknowledged commands; see docs/reference/replica.md");
     }
     log.info({ ...addressesOf(replica, config), ...steps.take() }, "open");
     io.host?.tell({ kind: "open" } satisfies ReplicaMessage);

@@ -1,4 +1,4 @@
-// The guarantees and the runbooks of docs/bridge.md.
+// The guarantees of docs/reference/bridge.md, and the runbooks of docs/bridge.md.
 import { RLP } from "@ethereumjs/rlp";
 import {
   type AbiValue,

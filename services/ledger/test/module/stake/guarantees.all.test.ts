@@ -1,4 +1,4 @@
-// The guarantees at the start of docs/stake.md: the accounts that get stake and fees, and those that bear a slash.
+// The guarantees at the start of docs/reference/stake.md: the accounts that get stake and fees, and those that bear a slash.
 import { describe, expect, it } from "vitest";
 import { LONGEST_LOCK, PERIOD, StakeDriver, UNBONDING } from "./driver.ts";
 import type { Party } from "./genesis.ts";

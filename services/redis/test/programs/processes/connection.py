@@ -1,4 +1,4 @@
-"""A connection of redis-py that survives the end of a replica, as docs/redis.md recommends."""
+"""A connection of redis-py that survives the end of a replica, as docs/reference/redis.md recommends."""
 import os
 
 from redis import Redis

@@ -1,0 +1,150 @@
+// The pages of the reference that follow from declarations in the code: errors, limits and settings.
+import { VALUE_BYTES_MAX } from "@quorate/core";
+import { DEFAULT_CONFIG } from "@quorate/machine";
+import { errorWords } from "@quorate/machine/internals";
+import { SERVICES } from "quorate";
+import { BALLOT_BYTES_MAX } from "../packages/machine/src/features/votes/ballots.ts";
+import { NUMBERS_MAX } from "../packages/machine/src/features/votes/median.ts";
+import { COMMANDS_BYTES_MAX, SUBJECT_BYTES_MAX } from "../packages/machine/src/features/votes/open.ts";
+import { VOTERS_MAX, WEIGHT_MAX } from "../packages/machine/src/features/votes/panels.ts";
+import { EXIT_MEANINGS } from "../packages/node/src/cli/base/exit-code.ts";
+import { flagOf, SETTINGS, variableOf } from "../packages/node/src/config/settings.ts";
+import { SCRIPT_MEMORY_BYTES } from "../services/redis/src/module/scripts/run-script.ts";
+import { DEFAULT_REDIS_LIMITS } from "../services/redis/src/server/limits.ts";
+
+const GENERATED = "Generated from the code by `npm run docs`.";
+
+/** The texts by their path in docs/. */
+export function referencePages(): ReadonlyMap<string, string> {
+  const pages = { errors: errors(), limits: limits(), settings: settings() };
+  return new Map(Object.entries(pages).map(([name, parts]) => [`reference/${name}.md`, `${parts.join("\n\n")}\n`]));
+}
+
+function errors(): readonly string[] {
+  const modules = ["kernel", ...SERVICES.filter(({ module }) => module !== undefined).map(({ name }) => name)];
+  const wordsOf = (module: string): readonly string[] =>
+    [...errorWords].filter(([id]) => id.includes(` ${module}.`)).map(([, words]) => words.replace(/\{\d\}/g, "…"));
+  return [
+    "# Errors",
+    `${GENERATED} The pages for [Redis](redis.md#errors-and-what-to-do) and [HTTP](http.md#statuses) have the errors of the servers, and say which commands you may send again.`,
+    "## Exit codes",
+    table(["Code of `quorate`", "Meaning"], EXIT_MEANINGS),
+    "## Errors of commands",
+    "The first word is the code. `…` stands for a value.",
+    ...modules.flatMap((module) => [
+      `### ${module === "kernel" ? "Quorate" : module}`,
+      ["```text", ...[...new Set(wordsOf(module))].sort(), "```"].join("\n"),
+    ]),
+  ];
+}
+
+function limits(): readonly string[] {
+  const [machine, redis] = [DEFAULT_CONFIG, DEFAULT_REDIS_LIMITS];
+  const head = ["", "Limit", "Beyond it"];
+  return [
+    "# Limits",
+    `${GENERATED} Further limits stand with their rules: [Redis](redis.md#limits), [HTTP](http.md#limits), [etcd](../etcd.md#what-differs-from-etcd), [members](members.md#limits), [search](search.md#limits), [feeds](feeds.md#entries), [ledger](ledger.md#differences-from-ethereum), [stake](stake.md#limits) and [bridge](bridge.md#limits).`,
+    "## Commands",
+    "A command, a script and a transaction each count as one command. A step is about half a microsecond of work.",
+    table(head, [
+      ["a key", size(machine.keyBytesMax), "`ERR key exceeds the maximum …`"],
+      [
+        "a value",
+        `${size(machine.valueBytesMax)}, or [up to ${size(VALUE_BYTES_MAX)}](redis.md#larger-values)`,
+        "`ERR string exceeds maximum allowed size`",
+      ],
+      [
+        "a command, or the keys that it watches",
+        `${size(machine.commandBytesMax)}, ${count(machine.argumentsMax)} words`,
+        "`ERR … larger than the maximum of … bytes`",
+      ],
+      [
+        "[work of a command](redis.md#large-commands)",
+        `${count(machine.stepsPerCommand)} steps; in Byzantine mode at least ${count(machine.stepsPerByzantineCommand)}`,
+        "`ERR … exceeds the limit of … steps`; the command is undone",
+      ],
+      [
+        "records that a command writes, and small ones that it reads",
+        size(machine.recordBytesPerCommand),
+        "`ERR … exceeds the limit of … bytes of records in memory`",
+      ],
+      [
+        "different large values that a command reads; `SCAN`, `EXISTS`, `EXPIRE` and `DEL` read none",
+        size(machine.readBytesPerCommit),
+        "`ERR … exceeds the limit of … read bytes`",
+      ],
+      [
+        "strings and tables that a script creates",
+        size(SCRIPT_MEMORY_BYTES),
+        "`ERR … exceeds the limit of … bytes of memory`",
+      ],
+      [
+        "a reply",
+        `${size(machine.replyBytesMax)}; in a write or behind one ${size(machine.replyBytesPerCommit)}`,
+        "`ERR the reply exceeds the maximum …`",
+      ],
+      ["commands in a transaction", count(machine.transactionCommandsMax), "`ERR a transaction may have at most …`"],
+    ]),
+    "## Redis connections",
+    table(head, [
+      ["connections to a replica", count(redis.clientsMax), "`ERR max number of clients reached`"],
+      ["a request", `${size(redis.requestBytesMax)}, ${count(redis.wordsMax)} words`, "protocol error; disconnected"],
+      ["an inline command", size(redis.inlineBytesMax), "protocol error; disconnected"],
+      [
+        "unanswered commands",
+        `${count(redis.pendingMax)}, or ${size(redis.pendingBytesMax)}`,
+        "the server stops reading until some are answered",
+      ],
+      [
+        "replies that a client does not read",
+        `${size(redis.unsentBytesSoft)}; ${size(redis.unsentBytesMax)}`,
+        "no more of its commands run; disconnected",
+      ],
+      ["half a request, or nothing read", `${redis.stallMs / 1000} s`, "disconnected"],
+    ]),
+    "## Users",
+    table(head, [
+      ["users", count(machine.usersMax), "`ERR`; remove one with `USER.DROP`"],
+      ["sessions", count(machine.sessionsMax), "`ERR`; see `SESSION.LIST` and `SESSION.END`"],
+      ["sessions of a user", count(machine.sessionsPerUserMax), "the same"],
+      ["timers of a user", count(machine.timersPerUserMax), "`ERR`; see `TIMER.LIST` and `TIMER.CANCEL`"],
+    ]),
+    "## Votes",
+    table(
+      ["", "Limit"],
+      Object.entries({
+        "voters of a panel": VOTERS_MAX,
+        "weight of a voter": WEIGHT_MAX,
+        "bytes of a subject": SUBJECT_BYTES_MAX,
+        "bytes of the attached commands": COMMANDS_BYTES_MAX,
+        "steps of the attached commands": machine.stepsPerVote,
+        "bytes of a value for `AGREE`": BALLOT_BYTES_MAX,
+        "voters times `LENGTH`": NUMBERS_MAX,
+        "panels of a user": machine.panelsPerUserMax,
+        "open votes of a user": machine.openVotesPerUserMax,
+        "open and kept votes of a user": machine.votesPerUserMax,
+      }).map(([name, limit]) => [name, count(limit)]),
+    ),
+  ];
+}
+
+function settings(): readonly string[] {
+  const rows = SETTINGS.map(({ key, help, value, default: fallback }) => {
+    const flag = value === undefined ? `--${flagOf(key)}` : `--${flagOf(key)} ${value}`;
+    return [...[key, flag, variableOf(key), fallback].map((text) => (text ? `\`${text}\`` : "")), help];
+  });
+  return [
+    "# Settings",
+    `${GENERATED} [Configuration](../configuration.md) shows how to set and check them.`,
+    table(["Key", "Flag", "Variable", "Default", "Meaning"], rows),
+  ];
+}
+
+function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
+  const line = (cells: readonly (string | number)[]): string =>
+    `| ${cells.map((cell) => String(cell).replaceAll("|", "\\|")).join(" | ")} |`.replaceAll("|  |", "| |");
+  return [line(head), `${"|---".repeat(head.length)}|`, ...rows.map(line)].join("\n");
+}
+
+const count = (value: number): string => value.toLocaleString("en-US");
+const size = (bytes: number): string => (bytes < 2 ** 20 ? `${bytes / 2 ** 10} KiB` : `${bytes / 2 ** 20} MiB`);
