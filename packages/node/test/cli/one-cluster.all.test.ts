@@ -1,0 +1,119 @@
+// Goes from page to page on one cluster, in one terminal. So each page must work after the keys, users and changes of the
+// pages before it. Only ports are replaced; `scripts/first-hour.all.test.ts` runs the installations and the kills.
+import { spawnSync } from "node:child_process";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, it } from "vitest";
+import { blocksOf, consoleExamples, outputPattern } from "./console-examples.ts";
+import { openShell, readPage } from "./page-shell.ts";
+
+const hasRedisCli = spawnSync("redis-cli", ["--version"]).status === 0;
+const POLL = { timeout: 120_000, interval: 500 };
+/** The ports of replica i on the pages. */
+const PORT = /\b([789]00)([1-4])\b/g;
+
+/** The text from a heading to the next one. */
+const sectionOf = (path: string, heading: string): string =>
+  readPage(path)
+    .split(/^#+ /m)
+    .find((text) => text.startsWith(`${heading}\n`))!;
+
+async function openTerminal() {
+  const shell = await openShell();
+  const variables = join(shell.directory, "variables");
+  writeFileSync(variables, "");
+  const withPorts = (text: string): string =>
+    text.replace(PORT, (_, base, nth) => `${shell.port(10 * base, Number(nth))}`);
+  /** Variables stay for later scripts. */
+  const run = (script: string, folder = "."): Promise<string> =>
+    shell.run(
+      `. ${variables}\nset -a\n${withPorts(script)}\nexport -p | grep -E ' (ID|\\w*TOKEN|REDISCLI_AUTH)=' > ${variables} || true`,
+      { folder },
+    );
+
+  return {
+    run,
+
+    /** Runs the lines of the `console` blocks, and compares their output. */
+    async follow(text: string): Promise<void> {
+      const examples = consoleExamples(text).filter(({ line }) => !line.startsWith("kill "));
+      expect(examples).not.toEqual([]);
+      // The output goes into a pipe, but the pages show that of a terminal.
+      for (const { line, output } of examples)
+        expect(await run(line.replace(/^redis-cli /, "$&--no-raw ")), line).toMatch(outputPattern(output));
+    },
+
+    start(line: string) {
+      const env = { QUORATE_REDIS_LISTEN: undefined, QUORATE_HTTP_LISTEN: undefined, QUORATE_PEERS_LISTEN: undefined };
+      const command = `${line.replace("npm start --", "quorate local")} --port-offset ${shell.offset}`;
+      return shell.serve(command, { env, until: /Ctrl-C/ });
+    },
+
+    /** The new replica gets the fifth ports, as it does beside four others. */
+    join(line: string) {
+      const script = `. ${variables}\n${line.replace(/ &$/, "")}`;
+      const env = { QUORATE_URL: `http://127.0.0.1:${shell.port(8000)}` };
+      return shell.serve(script, { env, machine: 5, until: /promoted to a member/ });
+    },
+
+    /** Makes a folder with these files, and with the packages of the tests of a service. */
+    makeProject(folder: string, service: string, files: readonly (readonly [string, string])[]): void {
+      for (const [name, text] of files) {
+        const path = join(shell.directory, folder, name);
+        mkdirSync(dirname(path), { recursive: true });
+        writeFileSync(path, withPorts(text));
+      }
+      const modules = new URL(`../../../../services/${service}/test/programs/node_modules`, import.meta.url);
+      symlinkSync(fileURLToPath(modules), join(shell.directory, folder, "node_modules"));
+    },
+  };
+}
+
+it.runIf(hasRedisCli)(
+  "one cluster gets a lock, a user and a new member, is restored, and then takes a vote and a contract",
+  { timeout: 900_000 },
+  async () => {
+    const { follow, join, makeProject, run, start } = await openTerminal();
+    const ledger = readPage("docs/ledger.md");
+    const [, flags] = /to try the other guides on it, add `(.*?)`/.exec(ledger)!;
+    const first = await start(`${blocksOf(ledger)[0]} ${flags}`);
+
+    await follow(readPage("README.md"));
+    const gettingStarted = readPage("docs/getting-started.md");
+    await follow(gettingStarted);
+    makeProject("shop", "redis", [["shop.mjs", blocksOf(gettingStarted, "js")[0]!]]);
+    const seats = (await run(blocksOf(gettingStarted)[2]!, "shop")).match(/\d+(?= seats)/g)!.map(Number);
+    expect(seats[0]! + seats[1]!).toBe(10);
+    await follow(sectionOf("docs/votes.md", "Attached commands"));
+
+    await follow(readPage("docs/locks.md"));
+
+    const users = readPage("docs/users.md");
+    await follow(users);
+    expect(await run(blocksOf(users)[0]!)).toContain("quorum");
+
+    const joined = await join(blocksOf(readPage("docs/members.md"))[0]!);
+    await expect.poll(() => run("quorate member list"), POLL).toMatch(/r3 +up.*\n +r6 +up/);
+
+    const [backUp, , restore] = blocksOf(readPage("docs/backup.md"));
+    await run(backUp!);
+    await Promise.all([first.stop(), joined.stop()]);
+    const [create, startRestored] = restore!.split("\n");
+    await run(create!);
+    await start(startRestored!);
+    expect(await run("redis-cli -p 7002 MGET stock room cart:1")).toBe("9\ntidy\ntea");
+
+    // Only a cluster with users has an opener to show.
+    await follow(sectionOf("docs/votes.md", "Approve something").replace("  on approval", "  opener        root\n$&"));
+
+    const files = [...blocksOf(ledger, "solidity"), ...blocksOf(ledger, "js")];
+    makeProject(
+      "token",
+      "ledger",
+      files.map((text) => [/^\/\/ (\S+)/.exec(text)![1]!, text]),
+    );
+    const [deploy] = blocksOf(sectionOf("docs/ledger.md", "With viem"));
+    expect(await run(deploy!.replace(/^npm install.*\n/, ""), "token")).toMatch(/5n$/);
+  },
+);
