@@ -52,7 +52,7 @@ describe("a new member", () => {
     {
       commits: 16,
       ms: 2001,
-      reply: "(error) ERR the learner 'r4' lacks 17 commits; it asks again when it has caught up",
+      reply: "(error) ERR the joining member 'r4' lacks 17 commits; it asks again when it has caught up",
     },
     { commits: 15, ms: 3_600_000, reply: "(integer) 1" },
     { commits: 100, ms: 2000, reply: "(integer) 1" },
@@ -137,7 +137,7 @@ describe("a spare", () => {
 
   it("cannot promote itself, and its own report does not count", () => {
     const driver = withSpare();
-    expect(driver.cli(ready("s", 9, driver.machine))).toMatch(/no learner 's'/);
+    expect(driver.cli(ready("s", 9, driver.machine))).toMatch(/no joining member 's'/);
     expect(report(driver, 3, "2")).toMatch(/only a member/);
   });
 });

@@ -23,7 +23,9 @@ describe("an observer", () => {
   it("begins no epoch, cannot be promoted, and passes to the members when its feeders are removed", () => {
     const driver = twoTiers();
     expect(join(driver, "c", 12)).toBe("(integer) 5");
-    expect(driver.cli(`MEMBER.READY a ${"d1".repeat(16)} 0 0 ${key(10).repeat(2)}`)).toMatch(/there is no learner/);
+    expect(driver.cli(`MEMBER.READY a ${"d1".repeat(16)} 0 0 ${key(10).repeat(2)}`)).toMatch(
+      /there is no joining member/,
+    );
     invite(driver, "d", "OBSERVER FROM a");
     expect(driver.cli("MEMBER.REMOVE a")).toBe("(integer) 0");
     const removedAt = driver.machine.index;

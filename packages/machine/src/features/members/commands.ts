@@ -73,8 +73,8 @@ const WORDS = {
     "NOPERM in Byzantine mode, only a vote of the operators can change the members; attach the command to a vote of the panel '{0}'",
   memberSelected: "NOPERM stake selects the members of this cluster; use quorate stake",
   memberNotInvited: "ERR the token for '{0}' is used, cancelled or expired; ask for a new one",
-  memberNoLearner: "ERR there is no learner '{0}'",
-  memberBehind: "ERR the learner '{0}' lacks {1} commits; it asks again when it has caught up",
+  memberNoLearner: "ERR there is no joining member '{0}'",
+  memberBehind: "ERR the joining member '{0}' lacks {1} commits; it asks again when it has caught up",
   memberSignature: "NOPERM the signature of the {0} is not valid",
   memberKeyInUse: "ERR the key belongs to '{0}' already; make a new key",
   memberNoSpare: "ERR there is no spare '{0}'",
@@ -451,7 +451,7 @@ export const memberCommands: CommandFamily = {
       arity: 2,
       flags: FLAGS,
       keys: NO_KEYS,
-      summary: "Removes the invitation, the learner or the spare with this name. Returns 0 if there is none.",
+      summary: "Removes the invitation, the joining member or the spare with this name. Returns 0 if there is none.",
       syntax: "MEMBER.CANCEL name",
       examples: [
         { run: `MEMBER.INVITE r2 ${KEY}`, reply: "(integer) 1" },
@@ -535,7 +535,7 @@ export const memberCommands: CommandFamily = {
       flags: [...FLAGS, "no-multi"],
       keys: NO_KEYS,
       summary:
-        "Turns an invitation into a learner or an observer with this key and address. The token and the key sign the command. Returns the number of the learner. `quorate join` sends it.",
+        "Turns an invitation into a joining member or an observer with this key and address. The token and the key sign the command. Returns its number. `quorate join` sends it.",
       syntax: "MEMBER.JOIN name key address token-signature key-signature",
       examples: [
         {
@@ -551,7 +551,7 @@ export const memberCommands: CommandFamily = {
       flags: ["readonly", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary:
-        "Returns the epoch, the fault bounds, the members, the learners, the open invitations and the observers.",
+        "Returns the epoch, the fault bounds, the members, the joining members and spares (`learners`), the open invitations and the observers.",
       syntax: "MEMBER.LIST",
       examples: [
         {
@@ -572,7 +572,7 @@ export const memberCommands: CommandFamily = {
       flags: [...FLAGS, "no-multi", "overtakes"],
       keys: NO_KEYS,
       summary:
-        "Promotes a learner. The learner signs the command when it has caught up, and a member writes it. `index` and `time` are those of the last commit in its state, which may be at most 2 s or 16 commits old. Returns the number of the new epoch.",
+        "Gives a joining member its seat. That replica signs the command when it has caught up, and a member writes it. `index` and `time` are those of the last commit in its state, which may be at most 2 s or 16 commits old. Returns the number of the new epoch.",
       syntax: "MEMBER.READY name directory index time signature",
       examples: [
         { run: `MEMBER.READY r2 ${DIRECTORY} 1 0 00`, reply: `(error) ${errors.memberNoLearner.reply("r2").text}` },

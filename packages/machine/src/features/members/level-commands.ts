@@ -113,7 +113,7 @@ export const levelCommands: CommandFamily = {
       flags: FLAGS,
       keys: NO_KEYS,
       summary:
-        "Raises the feature level from the next commit on. It fails until each member has reported support, and while a learner catches up. It cannot be undone. `quorate level raise` also checks that all members run, and that all observers support the level.",
+        "Raises the feature level from the next commit on. It fails until each member has reported support, and while a joining member catches up. It cannot be undone. `quorate level raise` also checks that all members run, and that all observers support the level.",
       syntax: "LEVEL.RAISE level",
       examples: [
         { run: "LEVEL.RAISE 1", reply: "OK" },
