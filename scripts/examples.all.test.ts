@@ -20,6 +20,8 @@ function runExample(...words: readonly (string | number)[]): string {
   const options = { cwd: root, encoding: "utf8", timeout: EXAMPLE_MS } as const;
   const { status, stdout, stderr } = spawnSync(process.execPath, command, options);
   expect(status, `${stdout}\n${stderr}`).toBe(0);
+  // A good run prints one count instead of each warning.
+  expect(stderr).not.toMatch(/^(broker|quorate: \d+ → \d+): /m);
   return stdout;
 }
 
@@ -66,6 +68,16 @@ describe("examples", { timeout: EXAMPLE_MS }, () => {
     expect(runExample(name)).toMatch(output);
   });
 
+  it("atomic-commit: another process finishes for a killed coordinator, and a classic coordinator blocks", () => {
+    const output = runExample("atomic-commit");
+    expect(output).toMatch(/so is a replica[\s\S]*is approved: committed\n {2}east 700, west 1300; locked: nothing/);
+    expect(output).toMatch(/is expired: rolled back[\s\S]*blocked\n {2}east 700, west 1300; locked: east, west/);
+  });
+
+  it("fusion: the vote is right when one kind of sensors lies or is silent, and a count of the reports is not", () => {
+    expect(runExample("fusion")).toMatch(/is killed[\s\S]*fire; heat lies +approved +6 +wrong[\s\S]*each of 6 fires/);
+  });
+
   it("double-spend: one of two payments with the same nonce runs, also after a replica was killed", () => {
     expect(runExample("double-spend")).toMatch(/r4 is killed[\s\S]*nonce 9: \w+ is paid[\s\S]*all replicas agree/);
   });
@@ -101,6 +113,7 @@ describe("examples", { timeout: EXAMPLE_MS }, () => {
     const output = runExample("edge", READINGS);
     expect(output).toContain(`acknowledged ${READINGS} readings`);
     expect(output).toContain("each reading once and in order");
+    expect(output).toMatch(/^Warnings during the faults: [1-9]\d*\./m);
   });
 
   it("files: SeaweedFS writes files without each replica, and then lists and returns all of them", () => {

@@ -3,7 +3,7 @@ import { type Address, concat, getContractAddress, type Hex, numberToBytes, pars
 import { deployToken, ownArtifact } from "../shared/artifacts.ts";
 import { accountOf, type Cluster, founder } from "../shared/cluster.ts";
 import { type Connection, type Contract, until } from "../shared/connection.ts";
-import { lineOf, quorate } from "../shared/processes.ts";
+import { collectWarnings, lineOf, quorate } from "../shared/processes.ts";
 
 export interface End {
   readonly ledger: Connection;
@@ -52,10 +52,11 @@ export async function openBridge({ ledger: a }: Cluster, { ledger: b }: Cluster)
   };
 }
 
-/** Its warnings appear in the output of the example. */
 export function startRelayer(a: End, b: End, account = accountOf(9)) {
   const gateways = `${a.gateway.address},${b.gateway.address}`;
-  const relayer = quorate(["relay", `${a.ledger.urls}`, `${b.ledger.urls}`, "--gateways", gateways], keyOf(account));
+  const words = ["relay", `${a.ledger.urls}`, `${b.ledger.urls}`, "--gateways", gateways];
+  const relayer = quorate(words, keyOf(account), "pipe");
+  collectWarnings(relayer);
   relayer.stdout!.resume();
   return relayer;
 }

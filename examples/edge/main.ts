@@ -8,7 +8,7 @@ import { atEnd, endProcess, freePorts, startProcess, waitUntil } from "@quorate/
 import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { Redis } from "ioredis";
 import mqtt from "mqtt";
-import { runExample } from "../shared/processes.ts";
+import { collectWarnings, runExample } from "../shared/processes.ts";
 import { sizeArgument } from "../shared/size.ts";
 import { Uplink } from "./uplink.ts";
 
@@ -29,7 +29,8 @@ function openRedis(port: number): Redis {
 async function startBroker(port: number, redisPort: number) {
   const program = fileURLToPath(new URL("broker.mjs", import.meta.url));
   const command = [process.execPath, program, String(port), String(redisPort)];
-  const broker = startProcess(command, { stdio: ["ignore", "inherit", "inherit", "ipc"] });
+  const broker = startProcess(command, { stdio: ["ignore", "inherit", "pipe", "ipc"] });
+  collectWarnings(broker);
   await once(broker, "message");
   return broker;
 }

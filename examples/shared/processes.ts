@@ -1,5 +1,5 @@
 // Starts the programs of an example, and ends them with it.
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, type IOType, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { atEnd, endProcess, endScope } from "@quorate/test-kit";
@@ -18,9 +18,17 @@ export function adopt(child: ChildProcess): ChildProcess {
 }
 
 /** Runs the command `quorate`. It ends when its channel to this process closes. */
-export function quorate(words: readonly string[], env: object = {}, errors: "inherit" | "ignore" = "inherit") {
+export function quorate(words: readonly string[], env: object = {}, errors: IOType = "inherit") {
   const options = { env: { ...process.env, ...env } };
   return adopt(spawn(process.execPath, [QUORATE, ...words], { ...options, stdio: ["ignore", "pipe", errors, "ipc"] }));
+}
+
+const warnings: string[] = [];
+const SHOWN_WARNINGS = 50;
+
+/** For a program that reports each retry. A good run prints only the number of its warnings. */
+export function collectWarnings(child: ChildProcess): void {
+  createInterface({ input: child.stderr! }).on("line", (line) => warnings.push(line));
 }
 
 /** The first line of the output that matches. */
@@ -42,9 +50,10 @@ export async function runExample(main: () => Promise<void>): Promise<never> {
     main().then(end, end);
   });
   if (error !== undefined) {
+    for (const line of warnings.slice(-SHOWN_WARNINGS)) console.error(line);
     console.error(error);
     process.exitCode = 1;
-  }
+  } else if (warnings.length > 0) console.log(`Warnings during the faults: ${warnings.length}. They are expected.`);
   await endScope().catch((failure: unknown) => {
     console.error(failure);
     process.exitCode = 1;
