@@ -51,7 +51,7 @@ export {
 export { type Log, SILENT } from "./log.ts";
 export { MemberUrls } from "./member-urls.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";
-export type { Route, RouteSession, RouteSocket } from "./route.ts";
+export type { MissingRoute, Route, RouteSession, RouteSocket } from "./route.ts";
 export {
   type CommitListener,
   type Identity,

@@ -7,6 +7,13 @@ export interface Route {
   open(user: string | undefined, socket: RouteSocket | undefined): RouteSession;
 }
 
+/** A path that a service does not serve in this cluster. */
+export interface MissingRoute {
+  readonly path: string;
+  /** With what to do about it. */
+  readonly why: string;
+}
+
 export interface RouteSocket {
   /** The server disconnects a client that does not read its messages. */
   send(message: string): void;

@@ -5,7 +5,7 @@ import type { ServerTls } from "./certificates.ts";
 import type { ConnectionExtension } from "./connection/extension.ts";
 import type { Instruments } from "./instruments.ts";
 import type { Log } from "./log.ts";
-import type { Route } from "./route.ts";
+import type { MissingRoute, Route } from "./route.ts";
 import type { Identity, RunningReplica } from "./running-replica.ts";
 import type { ClientServer, Listen } from "./server.ts";
 import type { Setting } from "./settings.ts";
@@ -22,7 +22,7 @@ export interface Service<Name extends string = string, Settings extends object =
   /** Begins work that does not depend on a server, and that ends with the replica. Called once, before the servers start. */
   start?(host: RouteHost): Promise<void>;
   /** Paths on the port of the HTTP server. Called once, if that server is on. */
-  routes?(host: RouteHost): Promise<readonly Route[]>;
+  routes?(host: RouteHost): Promise<readonly (Route | MissingRoute)[]>;
 }
 
 /** For a service that a cluster turns on with data in `services.NAME` of its genesis. */
@@ -79,7 +79,7 @@ export interface ServerHost<Settings extends object = object> {
   /** The open servers of the replica. The list grows while the replica starts. */
   readonly servers: readonly ClientServer[];
   /** Opens the routes of all services, for the HTTP server. */
-  readonly openRoutes: () => Promise<readonly Route[]>;
+  readonly openRoutes: () => Promise<readonly (Route | MissingRoute)[]>;
   /** Returns an id that no other client of any server in the cluster has. */
   readonly nextClientId: () => number;
 }

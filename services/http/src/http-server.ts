@@ -17,6 +17,7 @@ import {
   type Log,
   listenAt,
   MemberUrls,
+  type MissingRoute,
   type Route,
   readClientCertificates,
   type ServerHost,
@@ -80,6 +81,7 @@ class HttpServer implements ClientServer {
   readonly #upgrades: WebSocketServer;
   /** The routes of other services, by path. */
   readonly #routes: ReadonlyMap<string, Route>;
+  readonly #whyMissing: ReadonlyMap<string, string>;
   readonly #sockets = new Set<SocketClient>();
   #fetchOther: typeof fetch;
   #pinging: NodeJS.Timeout | undefined;
@@ -101,9 +103,10 @@ class HttpServer implements ClientServer {
       instruments,
       log,
     }: HttpServerOptions,
-    routes: readonly Route[],
+    routes: readonly (Route | MissingRoute)[],
   ) {
-    this.#routes = new Map(routes.map((route) => [route.path, route]));
+    this.#routes = new Map(routes.flatMap((route) => ("open" in route ? [[route.path, route]] : [])));
+    this.#whyMissing = new Map(routes.flatMap((route) => ("why" in route ? [[route.path, route.why]] : [])));
     this.#limits = { ...DEFAULT_HTTP_LIMITS, ...limits };
     this.#guard = new SiteGuard({ service: this.name, host: listen.host, hosts, origins });
     this.#connections = new Connections(this.#limits.connectionsMax);
@@ -273,7 +276,7 @@ class HttpServer implements ClientServer {
     if (refused !== undefined && !(isHealthCheck && refused.problem.code === "MISDIRECTED"))
       throw this.#logRefusal(refused, request);
     this.#allowOrigin(exchange);
-    if (match === undefined) throw noSuchPath();
+    if (match === undefined) throw noSuchPath(this.#whyMissing.get(exchange.path));
     const { route, params } = match;
     const allow = match.allow.join(", ");
     if (request.method === "OPTIONS") {

@@ -76,8 +76,8 @@ export function problem(
   );
 }
 
-export function noSuchPath(): HttpProblem {
-  return problem("NOTFOUND", "no such path; /openapi.json lists all paths");
+export function noSuchPath(why = "no such path; /openapi.json lists all paths"): HttpProblem {
+  return problem("NOTFOUND", why);
 }
 
 /** `Basic` makes browsers ask for name and password. */

@@ -41,7 +41,8 @@ export const ledgerService: Service<"ledger"> = {
     if (stakeIn(data) !== undefined) (await import("./stake/validator.ts")).startValidator(host);
   },
   async routes(host) {
-    if (host.replica.genesis.services?.["ledger"] === undefined) return [];
+    if (host.replica.genesis.services?.["ledger"] === undefined)
+      return [{ path: "/eth", why: "this cluster has no ledger; create a cluster with --ledger" }];
     const { createRpcRoute } = await import("./rpc/route.ts");
     return [createRpcRoute(host)];
   },

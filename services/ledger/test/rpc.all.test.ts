@@ -197,9 +197,10 @@ it("the guard and the permissions of users apply", async () => {
   ]);
 });
 
-it("a cluster without a ledger has no such path", async () => {
+it("a cluster without a ledger answers 404, and says how to get one", async () => {
   const cluster = await startCluster({ replicas: 1, durability: "memory", http: {} });
-  expect((await post(cluster.httpUrl(0), request("eth_chainId"))).status).toBe(404);
+  const response = await post(cluster.httpUrl(0), request("eth_chainId"));
+  expect([response.status, await response.text()]).toEqual([404, expect.stringContaining("a cluster with --ledger")]);
 });
 
 it("a batch of slow calls ends at its limit of time (L6)", async () => {
