@@ -16,7 +16,7 @@ import { isUndecided, printDuration, printTransfer } from "@quorate/replica";
 import { EXIT, exitCodeOf } from "./base/exit-code.ts";
 import type { Context } from "./base/io.ts";
 import { JSON_HELP } from "./base/options.ts";
-import { problemError, Remote } from "./base/remote.ts";
+import { problemError, Remote, withSignInAdvice } from "./base/remote.ts";
 import { columns, memberColumns } from "./base/text.ts";
 import { withHashedSecrets } from "./base/user-key.ts";
 
@@ -81,7 +81,8 @@ function printStatus(report: StatusReport, url: string): string {
     `${replica.name} at ${url}: ${report.ready ? "ready" : "NOT ready; run quorate explain for the reason"}`,
     "",
     ...columns([
-      ["cluster", `${cluster.id}: ${print(atMost(cluster.stake))}, ${printTolerance(report.members, cluster.fault)}`],
+      ["cluster id", cluster.id],
+      ["size", `${print(atMost(cluster.stake))}, ${printTolerance(report.members, cluster.fault)}`],
       report.ageMs === null
         ? ["quorum", `${print(atMost(quorum.reachable))} reachable, ${atLeast(quorum.needed)} needed`]
         : [
@@ -98,7 +99,7 @@ function printStatus(report: StatusReport, url: string): string {
         "version",
         `${report.version}, up to level ${report.level.build}; the cluster has level ${report.level.current}`,
       ],
-      ["commit", `${report.appliedIndex} applied, ${report.commitIndex} decided, ${storage.flushedIndex} on disk`],
+      ["commit", `${report.appliedIndex} applied, ${report.commitIndex} decided`],
       ["round", `${report.round}; decided below ${report.undecidedRound}`],
       ["log", `${(storage.logBytes / 2 ** 20).toFixed(0)} MiB, durability ${replica.durability}${pressure}`],
       ...(storage.encryption === undefined ? [] : [["encryption", `key ${storage.encryption.key}`]]),
@@ -115,11 +116,10 @@ function printStatus(report: StatusReport, url: string): string {
 }
 
 function memberRow(member: MemberReport): readonly string[] {
-  const { clockOffsetMs, equivocations, isIgnored, name, ownsSlots, round, rttMs, self, silentMs, stake, up } = member;
+  const { clockOffsetMs, equivocations, isIgnored, name, round, rttMs, self, silentMs, stake, up } = member;
   const states = [
     self ? "self" : up ? "up" : "down",
     ...(member.recovers ? ["recovers"] : []),
-    ...(ownsSlots ? [] : ["without slots"]),
     ...(equivocations > 0 ? ["equivocated"] : []),
     ...(isIgnored ? ["ignored"] : []),
   ];
@@ -229,7 +229,7 @@ Examples:
       if (answer === undefined) throw problemError(response);
       if (options.json) context.stdout(`${JSON.stringify(answer)}\n`);
       else if (answer.outcome === "committed") context.stdout(`${printJsonReply(answer.reply, words[0]!)}\n`);
-      else context.stdout(`(error) ${answer.code} ${answer.message}\n`);
+      else context.stdout(`(error) ${answer.code} ${withSignInAdvice(answer.code, answer.message)}\n`);
       if (answer.outcome === "committed") context.exitCode = answer.reply === null ? EXIT.notFound : EXIT.ok;
       else context.exitCode = answer.code === "FENCED" ? EXIT.notFound : exitCodeOf(problemError(response));
     });

@@ -161,6 +161,18 @@ describe("call", () => {
     expect(wrong.output.stdout + wrong.output.stderr).not.toContain("secret-token");
   });
 
+  it.each(["status", "call GET a", "call --token secret GET a", "status --token secret", "vote list"])(
+    "%s names QUORATE_USER and no header when it cannot sign in",
+    async (line) => {
+      const { ask, url } = await place();
+      expect((await ask("call", "USER.SET", "root", "TOKENHASH", "ab".repeat(32), "+@all")).stdout).toBe("OK\n");
+      const { code, output } = start(line.split(" "), { env: { QUORATE_URL: url } });
+      expect(await code).toBe(6);
+      expect(output.stdout + output.stderr).toContain("QUORATE_USER");
+      expect(output.stdout + output.stderr).not.toContain("Authorization");
+    },
+  );
+
   it.each([["ftp://x"], ["nonsense"], ["http://user@x"]])("does not understand --url %s", async (url) => {
     expect((await askAt(url, "call", "PING")).code).toBe(2);
   });
@@ -187,6 +199,16 @@ describe("status", () => {
     expect(stdout).not.toMatch(/stake/i);
     expect(report.ready).toBe(true);
     expect([code, again]).toEqual([0, 0]);
+  });
+
+  it("names the id as such, and shows nothing that looks like unsaved writes after a restart", async () => {
+    const report = JSON.parse((await (await place()).ask("status", "--json")).stdout);
+    Object.assign(report, { appliedIndex: 12, commitIndex: 12, storage: { ...report.storage, flushedIndex: 0 } });
+    report.members[0].ownsSlots = false;
+    const { stdout } = await askAt(await serve((_, response) => response.end(JSON.stringify(report))), "status");
+    expect(stdout).toMatch(new RegExp(`^  cluster id +${report.cluster.id}$`, "m"));
+    expect(stdout).toMatch(/^ {2}commit +12 applied, 12 decided$/m);
+    expect(stdout).not.toContain("slots");
   });
 
   it("exits 4 if the replica is not ready", async () => {

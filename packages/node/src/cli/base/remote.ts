@@ -145,15 +145,20 @@ function noResponse(url: string, error: unknown, isRead: boolean): RemoteError {
     : new RemoteError("indeterminate", `${what}; the command may have been applied: check before you repeat it`, error);
 }
 
+const SIGN_IN = "set QUORATE_TOKEN to a token, or QUORATE_USER to a user and QUORATE_TOKEN to its password";
+
+/** A replica advises a header, which a user of the command line cannot send. */
+export function withSignInAdvice(code: string, message: string): string {
+  if (code !== "NOAUTH" && code !== "WRONGPASS") return message;
+  return `${message.replace(/send Authorization: .*? password/, "sign in")}; ${SIGN_IN}`;
+}
+
 /** The error for a response that reports a problem. */
 export function problemError({ status, body, url }: RemoteResponse): RemoteError {
   const { code = "", detail, outcome } = (body ?? {}) as Partial<Problem>;
   const message = detail ?? `${url} responded with status ${status}`;
   if (outcome === "indeterminate") return new RemoteError("indeterminate", message);
-  if (status === 401 || status === 403) {
-    const todo = code === "NOAUTH" ? "; set QUORATE_TOKEN, or give --token" : "";
-    return new RemoteError("not-allowed", `${message}${todo}`);
-  }
+  if (status === 401 || status === 403) return new RemoteError("not-allowed", withSignInAdvice(code, message));
   if (status === 503 || status === 507 || status === 429) return new RemoteError("unavailable", message);
   return new RemoteError("failed", message);
 }

@@ -3,7 +3,14 @@ import { type Client, connect, IndeterminateError, QuorateError } from "@quorate
 import { type Votes, votesOf } from "@quorate/client/votes";
 import { UsageError } from "../base/exit-code.ts";
 import type { Context } from "../base/io.ts";
-import { credentialsOf, LOCAL_URLS, RemoteError, type RemoteOptions, readUrl } from "../base/remote.ts";
+import {
+  credentialsOf,
+  LOCAL_URLS,
+  RemoteError,
+  type RemoteOptions,
+  readUrl,
+  withSignInAdvice,
+} from "../base/remote.ts";
 import { fetchFor } from "../base/remote-tls.ts";
 import { signing } from "../base/user-key.ts";
 
@@ -61,7 +68,7 @@ export async function withClient<T>(
         `this cluster is in Byzantine mode; give --url at least ${needed} replicas, with commas. With a password or token in a guarded cluster, name only your own member, and add --trust-replica`,
       );
     const code = error instanceof IndeterminateError ? "indeterminate" : (CODES[error.code] ?? "failed");
-    throw new RemoteError(code, error.message, error);
+    throw new RemoteError(code, withSignInAdvice(error.code, error.message), error);
   } finally {
     await client.close();
   }
