@@ -35,6 +35,7 @@ export interface ContractError {
   readonly name: string;
   /** With its values: `Expired(since 1700000000)`. */
   readonly text: string;
+  readonly values: readonly AbiValue[];
 }
 
 const VALUE_CHARS_MAX = 200;
@@ -46,7 +47,7 @@ export function errorIn(abi: Artifact["abi"], data: Hex | undefined): ContractEr
     if (type !== "error" || !data?.startsWith(hashSignature(name + types).slice(0, 10))) continue;
     const values = unlessRefused(() => decodeAbi<AbiValue[]>(types, fromHex(data).subarray(4))) ?? [];
     const texts = values.map((value, at) => `${inputs[at]!.name} ${`${value}`.slice(0, VALUE_CHARS_MAX)}`);
-    return { name, text: `${name}(${texts.join(", ")})` };
+    return { name, text: `${name}(${texts.join(", ")})`, values };
   }
   return undefined;
 }

@@ -9,11 +9,11 @@ import type { Context } from "./base/io.ts";
 import { hostAndPort, JSON_HELP, text } from "./base/options.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
 import type { Options, Result } from "./stake/actions.ts";
+import { readLock } from "./stake/lock.ts";
 import { addSettingOptions } from "./start.ts";
 
 type Actions = typeof import("./stake/actions.ts");
 
-const UNITS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 24 * 3600 };
 const LOCK_HELP = "notice period, as in 30d, 12h, 5m or 90s (default: the present one, or none)";
 
 /** Returns wei. */
@@ -21,12 +21,6 @@ function ether(value: string): bigint {
   const [, whole, fraction = ""] = /^(\d{1,20})(?:\.(\d{1,18}))?$/.exec(value) ?? [];
   if (whole === undefined) throw new InvalidArgumentError("Give ether, as in 100 or 0.5.");
   return BigInt(whole + fraction.padEnd(18, "0"));
-}
-
-function seconds(value: string): number {
-  const [, count, unit = ""] = /^(\d{1,4})([smhd])$/.exec(value) ?? [];
-  if (count === undefined) throw new InvalidArgumentError("Give a time, as in 30d, 12h, 5m or 90s.");
-  return Number(count) * UNITS[unit]!;
 }
 
 /** Returns hundredths of a percent. */
@@ -91,7 +85,7 @@ Examples:
   const register = withReplica("register", "become a candidate, and make the folder of its replica")
     .argument("<name>", "name of the candidate; it never changes", name)
     .argument("<amount>", "tokens to bond", ether)
-    .option("--lock <time>", LOCK_HELP, seconds)
+    .option("--lock <time>", LOCK_HELP, readLock)
     .option("--commission <percent>", "share of the fees that the candidate keeps (default: 0)", percent);
   const registerFlags = addSettingOptions(register, ["member", "genesis", "key"]);
   register.action((chosen, amount, options) =>
@@ -113,7 +107,7 @@ Examples:
   signing("bond", "bond tokens to the own candidate, or delegate them to another one")
     .argument("<amount>", "tokens to bond; with 0, only --lock changes", ether)
     .argument("[candidate]")
-    .option("--lock <time>", LOCK_HELP, seconds)
+    .option("--lock <time>", LOCK_HELP, readLock)
     .action((amount, candidate, options) => run(options, (actions) => actions.bond(amount, candidate)));
   signing("unbond", "end the weight of tokens, and begin their notice period")
     .argument("<amount>", "tokens to unbond", ether)

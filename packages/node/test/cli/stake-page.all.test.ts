@@ -77,6 +77,7 @@ it("the commands and the light client of docs/stake.md show the real output", OP
 
   const { transaction } = JSON.parse(await quorate("stake unbond 50 r7 --json"));
   expect(await quorate("stake show")).toMatch(/r7 +150 +1800 s +225 [\s\S]*r7 +50 /);
+  expect(await quorate("stake bond 1 r7 --lock 30d")).toContain("give a --lock from 30m to 1h");
   expect(await quorate("stake withdraw")).toContain("no tokens are released yet");
   expect(await quorate("stake claim r7")).toContain("there is nothing to move");
 

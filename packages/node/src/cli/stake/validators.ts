@@ -13,6 +13,7 @@ import { errorIn, readArtifact, type StakeReport, VALIDATORS } from "@quorate/le
 import type { Context } from "../base/io.ts";
 import { ledgerOf, RevertError, readSigner } from "../base/ledger-remote.ts";
 import { Remote, RemoteError, type RemoteOptions } from "../base/remote.ts";
+import { printLock } from "./lock.ts";
 
 /** What to do about the errors that a user of the command line can meet. */
 const REMEDIES: Readonly<Record<string, string>> = {
@@ -21,7 +22,6 @@ const REMEDIES: Readonly<Record<string, string>> = {
   AlreadyCandidate: "the account has a candidate; use quorate stake replace for a new replica",
   StakeTooLow: "bond more; the amount is in wei",
   NameTaken: "choose another name; a candidate that returns keeps its name",
-  LockOutOfBounds: "give a --lock within these seconds; a lock never becomes shorter",
   NotBonded: "see quorate stake show",
   ZeroAmount: "there is nothing to move",
   TooManyChanges: "wait until that Unix time",
@@ -93,6 +93,10 @@ export class Validators {
 function refusalOf(data: Hex | undefined, otherwise: string): RemoteError {
   const error = errorIn(readArtifact("Validators").abi, data);
   if (error === undefined) return new RemoteError("failed", otherwise);
+  if (error.name === "LockOutOfBounds") {
+    const [least, most] = error.values.map((seconds) => printLock(Number(seconds)));
+    return new RemoteError("failed", `give a --lock from ${least} to ${most}; a lock never becomes shorter`);
+  }
   return new RemoteError(
     "failed",
     [`the contract refuses it: ${error.text}`, REMEDIES[error.name] ?? []].flat().join("; "),
