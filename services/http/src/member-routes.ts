@@ -122,10 +122,7 @@ export async function deleteJoining(exchange: Exchange): Promise<void> {
   const { faults, replica } = exchange.server;
   const { result, vote } = await change(exchange, readRoster(replica), `cancel ${name}`, ["MEMBER.CANCEL", name]);
   if (result === 0)
-    throw problem(
-      "NOTFOUND",
-      `${name} is neither invited, a learner nor a spare; if it has become a member, remove it`,
-    );
+    throw problem("NOTFOUND", `${name} is neither invited, joining nor a spare; if it has become a member, remove it`);
   // The member that it would have replaced may have the same name.
   const isMember = readRoster(replica).members.some((member) => member.name === name);
   if (faults?.conditions !== undefined && !isMember && vote === null) faults.cancel(name);

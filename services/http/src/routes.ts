@@ -363,7 +363,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "DELETE",
     path: "/v1/members/joining/{name}",
-    summary: "Cancel the token of a new member, or remove it while it is a learner. Only for administrators.",
+    summary: "Cancel the token of a new member, or remove it while it is joining. Only for administrators.",
     responses: { 200: json("The replica cannot become a member.", "AnyObject") },
     handle: deleteJoining,
   },

@@ -29,7 +29,7 @@ interface Options extends RemoteOptions {
   readonly wait?: true;
 }
 
-const stake = () => new Option("--stake <stake>", "weight of its votes").argParser(wholeNumber(1, STAKE_TOTAL_MAX));
+const stake = () => new Option("--stake <stake>", "its weight in a quorum").argParser(wholeNumber(1, STAKE_TOTAL_MAX));
 const successor = () => new Option("--as <name>", "name of the new member (default: the same name)").argParser(text);
 const address = () => new Option("--address <host:port>", "its address for the other members").argParser(hostAndPort);
 const spare = () =>
@@ -37,7 +37,7 @@ const spare = () =>
     .argParser(wholeNumber(1, 60 * MINUTES_MAX))
     .conflicts("stake");
 const observer = () =>
-  new Option("--observer", "the replica follows the log, and never votes").conflicts(["stake", "spare"]);
+  new Option("--observer", "the replica follows the log, and counts in no quorum").conflicts(["stake", "spare"]);
 const feeders = () =>
   new Option("--from <names>", "for an observer: the observers that feed it, with commas").argParser(text);
 const minutes = () =>
@@ -79,18 +79,14 @@ Examples:
       .option("--force", FORCE_HELP)
       .action((name, options) => change(changeOf(kind, name, options), options, context));
   };
-  verb("list", "show the members, the observers, and the replicas that join").action((options) =>
-    list(options, context),
-  );
+  verb("list", "show the members, the spares and the observers").action((options) => list(options, context));
   verb("plan", "show what the cluster tolerates before, during and after a change; change nothing")
-    .argument("[change]", KINDS.join(", "))
-    .argument("[name]", "name of the member")
+    .argument("<change>", KINDS.join(", "))
+    .argument("<name>", "name of the member")
     .addOption(successor())
     .addOption(stake())
     .addOption(address())
-    .action((kind, name, options) =>
-      kind === undefined ? list(options, context) : plan(kind, name, options, context),
-    );
+    .action((kind, name, options) => plan(kind, name, options, context));
   changing(
     "add",
     "invite a new member, and print its token",
@@ -104,7 +100,7 @@ Examples:
   changing("replace", "invite a new member that takes the place of this one", successor(), stake(), minutes());
   changing("remove", "remove a member or an observer; its replica stops");
   changing("set", "change the address or the stake of a member", address(), stake());
-  verb("cancel", "cancel the token of a new member, or remove a learner or a spare")
+  verb("cancel", "cancel an invitation, or remove a joining member or a spare")
     .argument("<name>", "name of the new member", text)
     .action(async (name, options) => {
       const body = await cancel(new Remote(options, context.env), name);
@@ -153,9 +149,9 @@ async function list(options: Options, context: Context): Promise<void> {
   context.stdout(options.json ? `${JSON.stringify(report)}\n` : printMembers(report));
 }
 
-async function plan(word: string, name: string | undefined, options: Options, context: Context): Promise<void> {
+async function plan(word: string, name: string, options: Options, context: Context): Promise<void> {
   const kind = KINDS.find((known) => known === word);
-  if (kind === undefined || name === undefined)
+  if (kind === undefined)
     throw new UsageError(`give a change (${KINDS.join(", ")}) and a name, as in: quorate member plan remove r3`);
   const response = await new Remote(options, context.env).post("/v1/members/plan", changeOf(kind, name, options));
   const planned = bodyOf<MemberPlan>(response);

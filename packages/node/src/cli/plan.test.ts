@@ -141,7 +141,7 @@ describe("quorate plan", () => {
 describe("the notes of a plan", () => {
   it.each([
     [["--stakes", "5,1,1"], "Without A nothing commits"],
-    [["--stakes", "5,1,1"], "The votes of B, C never matter"],
+    [["--stakes", "5,1,1"], "No quorum needs B, C"],
     [["--stakes", "5,1,1"], "If A loses its disk"],
     [["--members", "4"], "3 members tolerate as many crashes as 4"],
   ])("of %j contain %j", async (argv, note) => {

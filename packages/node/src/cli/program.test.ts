@@ -1,7 +1,8 @@
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { describe, expect, it } from "vitest";
 import { run } from "../../test/cli/run.ts";
 import { EXIT, EXIT_MEANINGS, exitCodeOf } from "./base/exit-code.ts";
-import { runCommand } from "./program.ts";
+import { createProgram, runCommand } from "./program.ts";
 
 const VERBS = ["local", "init", "start", "status", "explain", "call", "plan"];
 
@@ -25,6 +26,18 @@ describe("quorate --help", () => {
     expect(help.stdout.split("\n").filter((line) => line.length > 120)).toEqual([]);
     expect(await run("help", verb)).toEqual(help);
   });
+});
+
+it("no help names a learner or a follower, which only the protocol tells apart", () => {
+  let text = "";
+  const print = (command: CommandUnknownOpts): void => {
+    command.outputHelp();
+    command.commands.forEach(print);
+  };
+  const write = (more: string): void => void (text += more);
+  print(createProgram({ stdout: write, stderr: write, env: {}, exitCode: 0 }));
+  expect(text).toContain("Usage: quorate member cancel");
+  expect(text.match(/.*(learner|follower).*/gi)).toBeNull();
 });
 
 describe("a wrong command line", () => {

@@ -31,7 +31,7 @@ Exit codes:
   ${EXIT.ok} done; ${EXIT.failed} refused, and nothing changed; ${EXIT.configuration} no data; ${EXIT.corruption} only corrupt data; ${EXIT.dataDirectoryInUse} the replica still runs
 
 --json prints one object:
-  plan:  { cluster, epoch, byzantine, quorum, newest, members: [{ name, stake, runsAt }], followers, risks,
+  plan:  { cluster, epoch, byzantine, quorum, newest, members: [{ name, stake, runsAt }], nonMembers, risks,
            survivors: [{ name, commit, undecided, keys, time, isComplete, isDiverged, problems }] }
   apply: { cluster, config }
 

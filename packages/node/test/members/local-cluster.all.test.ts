@@ -64,14 +64,14 @@ it("a learner without links says what it waits for, and the members list it", as
   const adding = cluster.add();
   await waitUntil(() => cluster.replicas[1] !== undefined);
   expect(cluster.replica(1).status()).toMatchObject({ role: "learner", ready: false, replica: { number: null } });
-  expect(cluster.replica(1).explain().summary).toMatch(/no member has accepted it as a learner/);
+  expect(cluster.replica(1).explain().summary).toMatch(/no member has accepted it as a joining member/);
   expect(cluster.replica(0).status().learners).toEqual([{ name: "r2", number: 1, self: false, up: false }]);
   expect(
     cluster
       .replica(0)
       .explain()
       .findings.map(({ what }) => what),
-  ).toContain("the learner r2 has no link to r1");
+  ).toContain("the joining member r2 has no link to r1");
   const roles: string[] = [];
   cluster.replica(1).onMembers(() => roles.push(cluster.replica(1).role));
   cluster.links.rejoin(1);

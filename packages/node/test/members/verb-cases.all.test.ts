@@ -177,9 +177,10 @@ it("quorate member refuses a change with its reason, and changes nothing", async
     ["add ../x", 1, "a name has 1 to 63"],
     ["remove a --force", 1, "the last member"],
     ["replace x", 3, "the members are a"],
-    ["cancel a", 3, "neither invited, a learner nor a spare"],
+    ["cancel a", 3, "neither invited, joining nor a spare"],
+    ["plan", 2, "missing required argument"],
     ["set a", 2, "--address or --stake"],
-    ["plan grow", 2, "add, replace, remove, set"],
+    ["plan grow c", 2, "add, replace, remove, set"],
   ] as const)
     expect(await member(...words.split(" ")), words).toMatchObject({ code, stderr: expect.stringContaining(text) });
   expect((await member("plan", "add", "c")).stdout).not.toContain("stake");

@@ -81,7 +81,7 @@ it("a dead member of three is replaced with one command on a survivor and one on
   const { stdout } = await run("member", "replace", "r3", "--url", urlOf(1));
   expect(stdout).toContain("needs both r1 and r2");
   const command = [...(await quorateCommand()), "join", lastLine(stdout), "--dir", temporaryDirectory("join")];
-  for (const step of ["joined as a learner", '"msg":"open"']) {
+  for (const step of ["admitted as a joining member", '"msg":"open"']) {
     const killed = launch(command);
     await killed.prints(step);
     await endProcess(killed.process, "SIGKILL");

@@ -126,7 +126,7 @@ describe("a replica whose quorum needs a recovering member", () => {
     expect(left.status()).toMatchObject({ mode: "normal", ready: false, quorum: { reached: true } });
     expect(left.explain().findings[0]).toMatchObject({
       severity: "critical",
-      what: expect.stringContaining("1 recovers from a lost disk and cannot vote yet (r2)"),
+      what: expect.stringContaining("1 recovers from a lost disk and does not count yet (r2)"),
     });
     const waiting = write(left, "SET waiting yes");
     await cluster.start(2);

@@ -101,7 +101,7 @@ export function readinessOf({ committee, isChanging, isStopped, isTooWeak, role,
     return { ready: false, why: `it reaches ${print(atMost(linked))}, but has not heard from a quorum` };
   }
   const names = committee.members.filter((_, member) => members[member]!.recovers).map(({ name }) => name);
-  const voteless = `, of which ${atMost(recovering)} recovers from a lost disk and cannot vote yet (${names.join(", ")}),`;
+  const voteless = `, of which ${atMost(recovering)} recovers from a lost disk and does not count yet (${names.join(", ")}),`;
   const why = `it reaches ${print(atMost(linked))}${recovering > 0 ? voteless : ""} and a quorum is ${atLeast(quorum)}`;
   return { ready: false, why };
 }

@@ -56,7 +56,7 @@ function waitOfLearner(input: ExplainInput): Wait {
   if (members.every(({ up }) => !up))
     return {
       kind: "unknown-key",
-      what: `no epoch that ${replica.name} knows names its key, and no member has accepted it as a learner${describeMissing(input)}`,
+      what: `no epoch that ${replica.name} knows names its key, and no member has accepted it as a joining member${describeMissing(input)}`,
       todo: `if ${replica.name} is a member, give it the key of that member; if it is new, check that its invitation was not cancelled, and that peers.addresses names a present member`,
     };
   const progress =
@@ -65,8 +65,8 @@ function waitOfLearner(input: ExplainInput): Wait {
       : `follows the log, at commit ${appliedIndex}`;
   return {
     kind: "learner",
-    what: `${replica.name} is a learner, and ${progress}${describeMissing(input)}`,
-    rule: "a learner becomes a member when it has caught up",
+    what: `${replica.name} is a joining member, and ${progress}${describeMissing(input)}`,
+    rule: "a joining member gets its seat when it has caught up",
     todo: "wait; if the commit does not grow, run explain on a member, because the promotion needs a quorum",
   };
 }
@@ -107,9 +107,9 @@ export function findInLearners({ linkProblems = {}, status }: ExplainInput): rea
     severity: "note",
     members: [name],
     what: up
-      ? `the learner ${name} catches up, and does not count for the quorum yet`
-      : `the learner ${name} has no link to ${status.replica.name}${linkProblems[name] === undefined ? "" : ` (${linkProblems[name]})`}`,
-    todo: up ? "nothing; it becomes a member by itself" : `start ${name}, or end its change with MEMBER.CANCEL`,
+      ? `the joining member ${name} catches up, and does not count for the quorum yet`
+      : `the joining member ${name} has no link to ${status.replica.name}${linkProblems[name] === undefined ? "" : ` (${linkProblems[name]})`}`,
+    todo: up ? "nothing; it gets its seat by itself" : `start ${name}, or remove it with quorate member cancel`,
   }));
 }
 

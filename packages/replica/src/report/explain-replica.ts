@@ -15,7 +15,7 @@ const BEHIND_COMMITS = 256;
 const LAG_P99_MS = 100;
 const DUMP_CHARS_MAX = 400;
 const NEW_CLUSTER_TODO = "in a new cluster, start every member with the data directory that quorate init created";
-const RECOVERY_RULE = "a member that lost its log must not vote before it knows its earlier votes";
+const RECOVERY_RULE = "a member that lost its log must not make a block before it knows its earlier blocks";
 
 export function findInReplica(input: ExplainInput): readonly Finding[] {
   const lostLogs = explainLostLogs(input);
@@ -99,7 +99,7 @@ function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: 
           kind: "recovering",
           severity: "critical",
           ...common,
-          what: `${replica.name} has lost its disk, and answers nothing until other members report its earlier votes: it needs replies of ${print(atLeast(needed))}, and reaches ${print(atMost(reachable))}`,
+          what: `${replica.name} has lost its disk, and answers nothing until other members report its earlier blocks: it needs replies of ${print(atLeast(needed))}, and reaches ${print(atMost(reachable))}`,
           rule: RECOVERY_RULE,
           todo:
             missing > 0

@@ -121,7 +121,7 @@ export const CLUSTER: Readonly<Record<string, Handler>> = {
   MemberAdd: unsupported("add a member with quorate member add"),
   MemberRemove: unsupported("remove a member with quorate member remove"),
   MemberUpdate: unsupported("change the address of a member with quorate member set"),
-  MemberPromote: unsupported("a learner becomes a member by itself; see quorate member list"),
+  MemberPromote: unsupported("a joining member gets its seat by itself; see quorate member list"),
   Status: withRequest(status),
   Alarm: withRequest(alarm),
   // The store reuses its free pages.

@@ -90,7 +90,7 @@ class Entry {
     const isFounder = genesis.members.some(({ publicKey }) => equalBytes(publicKey, key));
     await (isFounder ? this.#beginHistory(genesis) : this.#getAdmitted(genesis));
     await volume.complete(genesis);
-    log.info({ cluster: genesis.clusterId }, isFounder ? "formed a new cluster" : "joined as a learner");
+    log.info({ cluster: genesis.clusterId }, isFounder ? "formed a new cluster" : "admitted as a joining member");
     return isFounder ? "founded" : "admitted";
   }
 

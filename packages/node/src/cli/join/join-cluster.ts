@@ -79,7 +79,7 @@ export async function joinCluster(request: JoinRequest, io: Io): Promise<void> {
     await writeProgress(directory, { ...progress, address, isJoined: true });
     log.info(
       { address, config: join(directory, CONFIG_FILE) },
-      request.register ? "registered" : "joined as a learner",
+      request.register ? "registered" : "admitted as a joining member",
     );
   } finally {
     await joiner.ports.release();

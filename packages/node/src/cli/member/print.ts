@@ -35,10 +35,10 @@ function observerText({ feeders, up }: ObserverReport): string {
 }
 
 export function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, transfer, up }: JoiningReport): string {
-  if (transfer !== undefined) return `learner, copies the state: ${printTransfer(transfer)}`;
+  if (transfer !== undefined) return `joining, copies the state: ${printTransfer(transfer)}`;
   if (isObserver) return `observer, invited until ${printTime(expiresAt!)}`;
   if (spareAfterMs !== null && expiresAt === null) return `spare after ${spareAfterMs / 1000} s, ${up ? "up" : "down"}`;
-  const state = expiresAt === null ? `learner, ${up ? "catches up" : "down"}` : `invited until ${printTime(expiresAt)}`;
+  const state = expiresAt === null ? `joining, ${up ? "catches up" : "down"}` : `invited until ${printTime(expiresAt)}`;
   return replaces === null ? state : `${state}, replaces ${replaces}`;
 }
 

@@ -179,7 +179,7 @@ export function notesOn(plan: Omit<Plan, "notes">): readonly PlanNote[] {
   noteOn(
     "powerless",
     tolerance.powerless ?? [],
-    (names) => `The votes of ${names} never matter: every quorum that contains them is one without them.`,
+    (names) => `No quorum needs ${names}: every quorum that contains them is one without them.`,
   );
   const crashMax = defaultCrash(total, byzantine);
   if (crash < crashMax) {

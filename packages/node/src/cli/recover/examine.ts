@@ -37,9 +37,9 @@ export async function examine(
     );
     const { quorum } = createCommittee(epoch).thresholds;
     const roster = machine.membership;
-    const followers = [...roster.learners, ...presentObservers(roster)].map(({ name }) => name);
+    const nonMembers = [...roster.learners, ...presentObservers(roster)].map(({ name }) => name);
     const { byzantine } = epoch.fault;
-    const old = { cluster: genesis.clusterId, epoch: epoch.epoch, byzantine, quorum, members, followers };
+    const old = { cluster: genesis.clusterId, epoch: epoch.epoch, byzantine, quorum, members, nonMembers };
     const own: SurvivorReport = {
       name: config.member,
       commit: decided,

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { makePlan, type OldCluster, printPlan, type SurvivorReport } from "./plan.ts";
 
 const members = ["a", "b", "c", "d", "e"].map((name) => ({ name, stake: 1, runsAt: null }));
-const old: OldCluster = { cluster: "c1", epoch: 0, byzantine: 0, quorum: 3, members, followers: ["paris", "rome"] };
+const old: OldCluster = { cluster: "c1", epoch: 0, byzantine: 0, quorum: 3, members, nonMembers: ["paris", "rome"] };
 
 function survivor(name: string, commit: number, isDiverged = false): SurvivorReport {
   return { name, commit, undecided: 0, keys: 1, time: 0, isComplete: !isDiverged, isDiverged, problems: [] };

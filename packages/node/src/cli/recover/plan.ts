@@ -27,7 +27,7 @@ export interface OldCluster {
   /** `runsAt` is the address at which the member has answered. */
   readonly members: readonly { readonly name: string; readonly stake: number; readonly runsAt: string | null }[];
   /** The names of the learners, spares and observers. */
-  readonly followers: readonly string[];
+  readonly nonMembers: readonly string[];
 }
 
 export interface Plan extends OldCluster {
@@ -81,10 +81,10 @@ export function makePlan(old: OldCluster, reports: readonly SurvivorReport[], su
 }
 
 export function printPlan(plan: Plan): readonly string[] {
-  const { byzantine, cluster, epoch, followers, members, newest, quorum, survivors } = plan;
+  const { byzantine, cluster, epoch, nonMembers, members, newest, quorum, survivors } = plan;
   const isUnread = (name: string): boolean => survivors.every((survivor) => survivor.name !== name);
   const missing = members.filter(({ name }) => isUnread(name));
-  const unread = followers.filter(isUnread).join(", ");
+  const unread = nonMembers.filter(isUnread).join(", ");
   const { commit, time, undecided } = survivors.find(({ name }) => name === newest)!;
   const total = members.reduce((sum, { stake }) => sum + stake, 0);
   const others = missing.length === 0 ? "" : `, because only ${namesOf(missing)} had them`;
