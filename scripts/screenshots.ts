@@ -52,6 +52,7 @@ const PAGES: Readonly<Record<string, string>> = {
 const PREPARE: Readonly<Record<string, (page: ConsolePage["page"]) => Promise<void>>> = {
   overview: (page) => page.locator(".findings").waitFor({ state: "detached" }),
   feeds: (page) => page.getByRole("button", { name: /New feed|新建变更流/ }).click(),
+  votes: (page) => page.getByRole("button", { name: /New vote|新建表决/ }).click(),
   async commands(page) {
     for (const line of ["HGETALL user:1002", "INFO keyspace"]) {
       await page.locator(".prompt input").fill(line);
@@ -212,6 +213,7 @@ async function fillOtherPages(cluster: LocalCluster): Promise<void> {
     "VOTE.OPEN release temperature 86400000 MEDIAN 0",
     "VOTE.CAST 1 ann yes",
     "TIMER.SET reminder 86400000 RPUSH queue:mail reminder",
+    "TENANT.SET shop KEYS 100000",
     "AUDIT.RULE ADD price:*",
     "ETCD.GRANT 86400 ID 7",
     "ETCD.PUT /service/shop/members/db1 running",

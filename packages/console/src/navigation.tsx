@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { authorization, signingFetch, signOut } from "./cluster/api.ts";
 import { conditions, isWebsite, status } from "./cluster/live.ts";
@@ -22,26 +23,32 @@ export function Navigation() {
       <nav aria-label={t("Pages", "页面")}>
         {!isWebsite.value && (
           <>
-            <p>{t("Cluster", "集群")}</p>
             <Item path="" text={t("Overview", "概览")} />
-            <Item path="data" text={t("Data", "数据")} />
-            <Item path="search" text={t("Search", "搜索")} />
-            <Item path="feeds" text={t("Feeds", "变更流")} />
-            <Item path="etcd" text="etcd" />
-            <Item path="commands" text={t("Command line", "命令行")} />
-            <Item path="votes" text={t("Votes", "表决")} />
-            <Item path="members" text={t("Members", "成员")} />
-            <Item path="ledger" text={t("Ledger", "账本")} />
-            <Item path="administration" text={t("Administration", "管理")} />
-            <Item path="audit" text={t("Audit log", "审计日志")} />
-            <Item path="agreement" text={t("Agreement", "达成一致")} />
-            {conditions.value !== null && <Item path="break" text={t("Break it", "破坏测试")} />}
+            <Group title={t("Use", "使用")}>
+              <Item path="data" text={t("Data", "数据")} />
+              <Item path="search" text={t("Search", "搜索")} />
+              <Item path="feeds" text={t("Feeds", "变更流")} />
+              <Item path="etcd" text="etcd" />
+              <Item path="commands" text={t("Command line", "命令行")} />
+            </Group>
+            <Group title={t("Decide", "决策")}>
+              <Item path="votes" text={t("Votes", "表决")} />
+              <Item path="ledger" text={t("Ledger", "账本")} />
+            </Group>
+            <Group title={t("Operate", "运维")}>
+              <Item path="members" text={t("Members", "成员")} />
+              <Item path="administration" text={t("Administration", "管理")} />
+              <Item path="audit" text={t("Audit log", "审计日志")} />
+              <Item path="agreement" text={t("Agreement", "达成一致")} />
+              {conditions.value !== null && <Item path="break" text={t("Break it", "破坏测试")} />}
+            </Group>
           </>
         )}
-        <p>{t("Learn", "学习")}</p>
-        <Item path="tour" text={t("Guided tour", "导览")} />
-        <Item path="playground" text={t("Playground", "演练场")} />
-        <Item path="calculator" text={t("Quorum calculator", "法定多数计算器")} />
+        <Group title={t("Learn", "学习")}>
+          <Item path="tour" text={t("Guided tour", "导览")} />
+          <Item path="playground" text={t("Playground", "演练场")} />
+          <Item path="calculator" text={t("Quorum calculator", "法定多数计算器")} />
+        </Group>
       </nav>
       <div class="settings">
         <button
@@ -66,6 +73,15 @@ export function Navigation() {
         )}
       </div>
     </aside>
+  );
+}
+
+function Group({ children, title }: { readonly title: string; readonly children: ComponentChildren }) {
+  return (
+    <section>
+      <p>{title}</p>
+      {children}
+    </section>
   );
 }
 

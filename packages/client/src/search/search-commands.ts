@@ -133,6 +133,7 @@ function indexInfo(reply: JsonReply): IndexInfo {
     name: text(field("index_name")),
     on: text(definition("key_type")) === "JSON" ? "json" : "hash",
     prefixes: list(text)(definition("prefixes")),
+    language: text(definition("default_language")) as IndexInfo["language"],
     fields: list(attributeOf)(field("attributes")) as IndexInfo["fields"],
     documents: integer(field("num_docs")),
     bytes: float(field("total_index_memory_sz_mb")) * 2 ** 20,

@@ -35,6 +35,7 @@ export interface IndexInfo {
   readonly name: string;
   readonly on: "hash" | "json";
   readonly prefixes: readonly string[];
+  readonly language: NonNullable<IndexOptions["language"]>;
   readonly fields: readonly { readonly name: string; readonly type: FieldOptions["type"] }[];
   readonly documents: number;
   readonly bytes: number;

@@ -1,4 +1,4 @@
-// The block graph: a column for each round, a row for each member, and a line for each vote.
+// The block graph: a column for each round, a row for each member, and a line for each reference.
 
 import type { GraphBlock, GraphRound, SlotState } from "@quorate/client/api";
 import { useRef } from "preact/hooks";

@@ -24,7 +24,7 @@ function Legend() {
   return (
     <span class="legend">
       <span class="committed">{t("committed, with its number of commands", "已提交，数字为命令数")}</span>
-      <span class="empty">{t("committed, only votes", "已提交，仅投票")}</span>
+      <span class="empty">{t("committed, without commands", "已提交，没有命令")}</span>
       <span class="open">{t("not decided yet", "尚未决定")}</span>
       <span>{t("Choose a block to learn why.", "选择一个区块查看原因。")}</span>
     </span>
@@ -48,25 +48,28 @@ function textOf({ names, quorum, rounds, slot, total }: ExplainSlotProps & { rea
   if (!block)
     return slotState === "skipped"
       ? t(
-          `${names[author]} made no block in round ${round}. No quorum can vote for it any more, so the slot is skipped.`,
-          `${names[author]} 在第 ${round} 轮没有区块。法定多数已不可能投票给它，因此跳过该槽位。`,
+          `${names[author]} made no block in round ${round}. No quorum can reference it any more, so the slot is skipped.`,
+          `${names[author]} 在第 ${round} 轮没有区块。法定多数已不可能引用它，因此跳过该槽位。`,
         )
       : t(
           `No block of ${names[author]} for round ${round} has arrived. Its slot is open.`,
           `${names[author]} 第 ${round} 轮的区块尚未到达。该槽位未决定。`,
         );
-  const votes = t(`${name} has votes of ${block.votes} of ${total}`, `${name} 获得 ${block.votes}/${total} 票`);
+  const references = t(
+    `${name} is referenced by ${block.votes} of ${total}`,
+    `${name} 获得 ${block.votes}/${total} 的引用`,
+  );
   const commands = block.commands === 0 ? "" : t(" Its commands are final.", " 其中的命令已最终确定。");
   switch (slotState) {
     case "direct":
       return t(
-        `${votes}; a quorum is ${quorum}. It is committed.${commands}`,
-        `${votes}；法定多数为 ${quorum}。已提交。${commands}`,
+        `${references}; a quorum is ${quorum}. It is committed.${commands}`,
+        `${references}；法定多数为 ${quorum}。已提交。${commands}`,
       );
     case "indirect":
       return t(
-        `${votes}, fewer than a quorum. A later committed block shows enough of them, so ${name} is committed too.${commands}`,
-        `${votes}，少于法定多数。但之后已提交的区块包含足够的票，因此 ${name} 也已提交。${commands}`,
+        `${references}, fewer than a quorum. A later committed block shows enough of them, so ${name} is committed too.${commands}`,
+        `${references}，少于法定多数。但之后已提交的区块包含足够的引用，因此 ${name} 也已提交。${commands}`,
       );
     case "empty":
       return t(
@@ -75,13 +78,13 @@ function textOf({ names, quorum, rounds, slot, total }: ExplainSlotProps & { rea
       );
     case "skipped":
       return t(
-        `${votes}, and no quorum can vote for it any more. The slot is skipped; a later block orders its commands.`,
-        `${votes}，法定多数已不可能投票给它。跳过该槽位；其命令由之后的区块排序。`,
+        `${references}, and no quorum can reference it any more. The slot is skipped; a later block orders its commands.`,
+        `${references}，法定多数已不可能引用它。跳过该槽位；其命令由之后的区块排序。`,
       );
     default:
       return t(
-        `${votes}; ${quorum} are needed. The next votes decide.`,
-        `${votes}；需要 ${quorum} 票。由接下来的投票决定。`,
+        `${references}; ${quorum} are needed. The next blocks decide.`,
+        `${references}；需要 ${quorum}。由接下来的区块决定。`,
       );
   }
 }

@@ -98,7 +98,7 @@ function drawMember(
   if (!hasNote) return;
   context.font = `12px ${font}`;
   const roles = {
-    follower: t("follower", "跟随者"),
+    follower: "",
     candidate: t("candidate", "候选者"),
     leader: t("leader", "领导者"),
   };

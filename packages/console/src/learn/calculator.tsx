@@ -131,7 +131,7 @@ function planOf({ byzantine, crash, regions, stakes, up }: Input): Plan | string
 }
 
 const THRESHOLDS: readonly (readonly [keyof PlannedThresholds, en: string, zh: string])[] = [
-  ["quorum", "votes commit a block", "票提交一个区块"],
+  ["quorum", "references commit a block", "个引用提交一个区块"],
   [
     "overlap",
     "replies make a linearizable read, or restore a member that lost its disk",
@@ -220,7 +220,7 @@ function noteInChinese({ kind, members }: PlanNote, plan: Plan): string {
   return {
     critical: `没有 ${names} 就无法提交：每个法定多数都包含${members.length === 1 ? "它" : "它们"}。`,
     unrecoverable: `如果 ${names} 丢失磁盘，其他成员无法恢复它：它们的${countsMembers(plan) ? "数量" : "权益"}太少。`,
-    powerless: `${names} 的投票不起作用：任何法定多数去掉它们之后仍是法定多数。`,
+    powerless: `没有法定多数需要 ${names}：任何法定多数去掉它们之后仍是法定多数。`,
     "low-bound": `这些成员允许的崩溃上限为 ${defaultCrash(total, fault.byzantine)}；设为 ${fault.crash} 会使法定多数更大。`,
     even: `${total - 1} 个成员与 ${total} 个成员能容忍的崩溃数相同，都是 ${fault.crash}。`,
   }[kind];

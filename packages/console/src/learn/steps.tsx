@@ -87,15 +87,15 @@ export const STEPS: readonly Step[] = [
     figure: () => <LeaderComparison key="leader" />,
   },
   {
-    title: () => t("Blocks and votes", "区块与投票"),
+    title: () => t("Blocks and references", "区块与引用"),
     text: () => [
       t(
         "Quorate needs no leader, because each member proposes its own blocks. A row shows the blocks of one member, and a column shows one round.",
         "Quorate 不需要领导者，因为每个成员都提出自己的区块。每一行是一个成员的区块，每一列是一轮。",
       ),
       t(
-        "A block is a proposal and a vote at once. All members order the committed blocks by the same rule, so all get the same log. Follow one write through its three moments.",
-        "区块既是提案，也是投票。所有成员按同一规则为已提交的区块排序，因此得到相同的日志。请分三步跟随一次写入。",
+        "A block proposes commands, and supports earlier blocks by referencing them. All members order the committed blocks by the same rule, so all get the same log. Follow one write through its three moments.",
+        "区块既提出命令，也通过引用来支持之前的区块。所有成员按同一规则为已提交的区块排序，因此得到相同的日志。请分三步跟随一次写入。",
       ),
     ],
     figure: () => <BlockLesson key="blocks" />,
@@ -104,8 +104,8 @@ export const STEPS: readonly Step[] = [
     title: () => t("A member joins", "成员加入"),
     text: () => [
       t(
-        "A new replica begins as a learner: it copies the state and follows the log, but does not vote. When it has caught up, a command in the log makes it a member.",
-        "新副本最初是学习者：它复制状态并跟随日志，但不投票。追上之后，日志中的一条命令使它成为成员。",
+        "A new replica begins as a joining member: it copies the state and follows the log, but counts in no quorum. When it has caught up, a command in the log gives it a seat.",
+        "新副本最初是加入中的成员：它复制状态并跟随日志，但不计入法定多数。追上之后，日志中的一条命令使它获得席位。",
       ),
       t(
         "All members change the quorum at that same command, which begins a new epoch. Add E, and watch its counter. The writes go on.",

@@ -141,7 +141,7 @@ function summaryOf({ epoch, tolerance }: MembersReport): string {
 }
 
 function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, transfer, up }: JoiningReport): string {
-  if (transfer !== undefined) return transferText(transfer);
+  if (transfer !== undefined) return `${t("joining, ", "加入中，")}${transferText(transfer)}`;
   if (spareAfterMs !== null && expiresAt === null) {
     const seconds = spareAfterMs / 1000;
     if (!up) return t("spare, not connected", "备用副本，未连接");
@@ -152,9 +152,9 @@ function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, transfer, 
       `invited as an observer until ${timeOfDay(expiresAt!)}`,
       `已邀请为观察者，${timeOfDay(expiresAt!)} 前有效`,
     );
-  const learner = up ? t("catches up", "追赶中") : t("learner, not connected", "学习者，未连接");
+  const joining = up ? t("joining, catches up", "加入中，正在追赶") : t("joining, not connected", "加入中，未连接");
   const state =
-    expiresAt === null ? learner : t(`invited until ${timeOfDay(expiresAt)}`, `已邀请，${timeOfDay(expiresAt)} 前有效`);
+    expiresAt === null ? joining : t(`invited until ${timeOfDay(expiresAt)}`, `已邀请，${timeOfDay(expiresAt)} 前有效`);
   return replaces === null ? state : t(`${state}, replaces ${replaces}`, `${state}，将替换 ${replaces}`);
 }
 

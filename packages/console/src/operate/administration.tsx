@@ -1,4 +1,4 @@
-// Users, backups, suspended work, locks, sessions and timers. The replica decides what the signed-in user may see and do.
+// Users, tenants, backups, suspended work, locks, sessions and timers. The replica decides what the signed-in user may see and do.
 import { signal, useSignal } from "@preact/signals";
 import type { ClientsReport, JsonReply, JsonWord } from "@quorate/client/api";
 import { toHex } from "@quorate/core";
@@ -42,6 +42,12 @@ interface List {
 
 /** The search for leases has ended before the last key. */
 const areLeasesPartial = signal(false);
+
+/** As of the last load of their lists. */
+const hasUsers = signal(true);
+const tenants = signal<readonly string[]>([]);
+/** Increases when a form has created something, so that the lists load again. */
+const creations = signal(0);
 
 type Holder = readonly [owner: string, token: number, leftMs: number];
 
@@ -192,11 +198,14 @@ async function dropUser(name: string): Promise<void> {
   try {
     await run("USER.DROP", name);
   } catch (error) {
-    const [belongings] = /the user .* on which others may rely/.exec((error as Error).message) ?? [];
+    const [belongings] = /(?<=the user ).* on which others may rely/.exec((error as Error).message) ?? [];
     if (belongings === undefined) throw error;
     if (
       confirm(
-        t(`Delete the user with all that it owns? Now ${belongings}.`, `删除该用户及其拥有的全部内容？(${belongings})`),
+        t(
+          `The user ${belongings}. Delete the user with all that it owns?`,
+          `删除该用户及其拥有的全部内容？(${belongings})`,
+        ),
       )
     )
       await run("USER.DROP", name, "CASCADE");
@@ -214,6 +223,7 @@ const USERS: List = {
   ],
   async load() {
     const names = (await run("USER.LIST")) as readonly string[];
+    hasUsers.value = names.length > 0;
     return await Promise.all(
       names.map(async (name) => {
         const { keys, members = "", nopass, rules, state, tenant } = fieldsOf(await run("USER.GET", name));
@@ -250,6 +260,7 @@ const TENANTS: List = {
   ],
   async load() {
     const names = (await run("TENANT.LIST")) as readonly string[];
+    tenants.value = names;
     return await Promise.all(
       names.map(async (name) => {
         const fields = fieldsOf(await run("TENANT.GET", name));
@@ -271,8 +282,10 @@ export function Administration() {
       <h1>{t("Administration", "管理")}</h1>
       <Entries list={USERS} />
       <NewUser />
+      <Entries list={TENANTS} />
+      <NewTenant />
       <Backup />
-      {[SUSPENDED, TENANTS, LOCKS, CLIENTS, SESSIONS, TIMERS, SLOW_COMMANDS].map((list) => (
+      {[SUSPENDED, LOCKS, CLIENTS, SESSIONS, TIMERS, SLOW_COMMANDS].map((list) => (
         <Entries key={list.title[0]} list={list} />
       ))}
     </>
@@ -298,7 +311,7 @@ function Entries({ list }: { readonly list: List }) {
       if (!document.hidden) void load();
     }, REFRESH_MS);
     return () => clearInterval(timer);
-  }, []);
+  }, [creations.value]);
   const caveat = list.caveat?.() ?? "";
   return (
     <section aria-label={t(...list.title)}>
@@ -370,26 +383,30 @@ async function tokenWords(token: string, members: string): Promise<readonly stri
 const wordsIn = (text: string): readonly string[] => text.split(/[\s,]+/).filter((word) => word !== "");
 
 function NewUser() {
-  const fields = useSignal({ name: "", password: "", rules: "+@read +@write -@dangerous", members: "" });
+  const typed = useSignal<Readonly<Record<string, string>>>({});
+  // The first user must be able to administer the others.
+  const proposed = hasUsers.value ? "+@read +@write -@dangerous" : "+@all";
+  const fields = { name: "", password: "", rules: proposed, members: "", tenant: "", ...typed.value };
   const isSigned = signingFetch.value !== undefined;
   const problem = useSignal("");
   const submit = async (event: Event) => {
     event.preventDefault();
-    const { members, name, password, rules } = fields.value;
+    const { members, name, password, rules, tenant } = fields;
     try {
       const secret = isSigned ? await tokenWords(password, members) : ["PASSWORD", password];
-      await run("USER.SET", name, ...secret, ...wordsIn(rules));
-      fields.value = { ...fields.value, name: "", password: "" };
+      await run("USER.SET", name, ...secret, ...(tenant === "" ? [] : ["TENANT", tenant]), ...wordsIn(rules));
+      typed.value = { ...typed.value, name: "", password: "" };
+      creations.value += 1;
       problem.value = "";
     } catch (error) {
       problem.value = (error as Error).message;
     }
   };
-  const bound = (key: keyof typeof fields.value) => ({
+  const bound = (key: keyof typeof fields) => ({
     autocomplete: "off",
-    value: fields.value[key],
-    onInput(event: { readonly currentTarget: HTMLInputElement }) {
-      fields.value = { ...fields.value, [key]: event.currentTarget.value };
+    value: fields[key],
+    onInput(event: { readonly currentTarget: { readonly value: string } }) {
+      typed.value = { ...typed.value, [key]: event.currentTarget.value };
     },
   });
   return (
@@ -406,13 +423,71 @@ function NewUser() {
         {t("Rules", "规则")}
         <input {...bound("rules")} />
       </label>
+      {hasUsers.value && tenants.value.length > 0 && (
+        <label>
+          {t("Tenant", "租户")}
+          <select {...bound("tenant")}>
+            <option value="">{t("none", "无")}</option>
+            {tenants.value.map((name) => (
+              <option key={name}>{name}</option>
+            ))}
+          </select>
+        </label>
+      )}
       {isSigned && (
         <label>
           {t("Members", "成员")}
           <input {...bound("members")} />
         </label>
       )}
-      <button type="submit">{t("Create", "创建")}</button>
+      <button type="submit">{t("Create the user", "创建用户")}</button>
+      {problem.value !== "" && (
+        <p class="problem" role="alert">
+          {problem.value}
+        </p>
+      )}
+    </form>
+  );
+}
+
+/** The words of TENANT.SET, in the order of the columns after the name. */
+const QUOTAS = ["KEYS", "BYTES", "CONNECTIONS", "STEPS"];
+
+function NewTenant() {
+  const problem = useSignal("");
+  const create = async (form: HTMLFormElement) => {
+    const data = new FormData(form);
+    const name = String(data.get("name"));
+    try {
+      if (tenants.value.includes(name)) throw new Error(t(`the tenant ${name} exists`, `租户 ${name} 已存在`));
+      const quotas = QUOTAS.flatMap((word) => (data.get(word) === "" ? [] : [word, String(data.get(word))]));
+      await run("TENANT.SET", name, ...quotas);
+      form.reset();
+      creations.value += 1;
+      problem.value = "";
+    } catch (error) {
+      problem.value = (error as Error).message;
+    }
+  };
+  return (
+    <form
+      class="row"
+      onSubmit={(event) => {
+        event.preventDefault();
+        void create(event.currentTarget);
+      }}
+    >
+      <label>
+        {t("New tenant", "新租户")}
+        <input name="name" required autocomplete="off" />
+      </label>
+      {QUOTAS.map((word, at) => (
+        <label key={word}>
+          {t(...TENANTS.columns[at + 1]!)}
+          <input name={word} type="number" min={1} placeholder="∞" />
+        </label>
+      ))}
+      <button type="submit">{t("Create the tenant", "创建租户")}</button>
       {problem.value !== "" && (
         <p class="problem" role="alert">
           {problem.value}

@@ -19,8 +19,8 @@ export function Agreement() {
       <h1>{t("Agreement", "达成一致")}</h1>
       <p class="soft lead">
         {t(
-          "Each member makes a block per round. Lines are votes for blocks of the round before. A block with votes of a quorum is committed. Without commands, the cluster is silent.",
-          "每个成员每轮产生一个区块。连线表示对上一轮区块的投票。获得法定多数投票的区块即被提交。没有命令时，集群保持安静。",
+          "Each member makes a block per round. Lines are references to blocks of the round before. A block that a quorum references is committed. Without commands, the cluster is silent.",
+          "每个成员每轮产生一个区块。连线表示对上一轮区块的引用。被法定多数引用的区块即被提交。没有命令时，集群保持安静。",
         )}
       </p>
       <section class="card graph">

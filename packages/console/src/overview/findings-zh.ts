@@ -62,7 +62,7 @@ export function inChinese({ amount = 0, kind, members = [] }: Finding, status: S
       "启动已停止的成员，让多数来判定；如果没有一致的多数，请停止所有成员，选择一个运行 quorate backup，再用 quorate restore 创建新集群",
     ],
     recovering: [
-      `${self} 丢失了磁盘；在足够多的成员报告它之前的投票以前，它不响应请求`,
+      `${self} 丢失了磁盘；在足够多的成员报告它之前的区块以前，它不响应请求`,
       "启动已停止的成员，然后等待恢复完成。新集群的每个成员必须使用 quorate init 创建的数据目录启动",
     ],
     restoring: [`${self} 正在获取快照，因为其他成员已删除它错过的区块`, "等待它获取快照；其他成员仍在提供服务"],
@@ -99,11 +99,11 @@ export function inChinese({ amount = 0, kind, members = [] }: Finding, status: S
       "如果它有连接，请等待；否则请启动其他成员，或检查网络",
     ],
     "unknown-key": [
-      `${self} 所知的纪元中都没有它的密钥，也没有成员接受它为学习者`,
+      `${self} 所知的纪元中都没有它的密钥，也没有成员接受它加入`,
       `如果 ${self} 是成员，请给它该成员的密钥；如果它是新副本，请确认邀请未被取消，且 peers.addresses 中有现任成员`,
     ],
     learner: [
-      `${self} 是学习者，正在追赶，已到第 ${appliedIndex} 次提交`,
+      `${self} 是加入中的成员，正在追赶，已到第 ${appliedIndex} 次提交`,
       "请等待；如果提交数不再增长，请在成员上运行 explain，因为晋升需要法定多数",
     ],
     successor: [
@@ -114,8 +114,11 @@ export function inChinese({ amount = 0, kind, members = [] }: Finding, status: S
       `${names} 声称自己已成为新集群，但本集群运行正常`,
       `如果运维人员在 ${names} 上运行过 quorate recover，则有两个集群在提供服务，请停止其中一个；否则请运行 quorate member replace ${names}`,
     ],
-    "learner-catches-up": [`学习者 ${names} 正在追赶，尚不计入法定多数`, "无需处理；它会自动成为成员"],
-    "learner-down": [`学习者 ${names} 与 ${self} 之间没有连接`, `启动 ${names}，或用 MEMBER.CANCEL 取消这次变更`],
+    "learner-catches-up": [`加入中的成员 ${names} 正在追赶，尚不计入法定多数`, "无需处理；它会自动获得席位"],
+    "learner-down": [
+      `加入中的成员 ${names} 与 ${self} 之间没有连接`,
+      `启动 ${names}，或用 quorate member cancel 移除它`,
+    ],
     "spare-down": [
       `备用副本 ${names} 与 ${self} 之间没有连接，因此无法替换故障成员`,
       `启动 ${names}，或用 quorate member cancel 移除它`,

@@ -95,6 +95,15 @@ export default function SearchPage() {
       )}
       {info !== undefined && <Summary info={info} />}
       {result !== undefined && <p role="status">{t(`Matches: ${result.total}`, `匹配：${result.total}`)}</p>}
+      {result?.total === 0 && info?.language !== "chinese" && /\p{Script=Han}/u.test(text) && (
+        <p class="banner">
+          {t(
+            "This index does not split Chinese text into words. Create an index with",
+            "此索引不会对中文分词。创建索引时请加上",
+          )}{" "}
+          <code>LANGUAGE chinese</code>
+        </p>
+      )}
       {result?.hits.map((hit) => (
         <Result key={hit.key} hit={hit} />
       ))}

@@ -1,4 +1,5 @@
 // Open votes with their progress, and the votes that have ended. The URL names the vote whose details are shown.
+import { useSignal } from "@preact/signals";
 import type { VoteState, VoteSummary } from "@quorate/client/api";
 import { request } from "../cluster/api.ts";
 import { useRefreshed } from "../cluster/refreshed.ts";
@@ -6,6 +7,7 @@ import { duration } from "../format.ts";
 import { t } from "../preferences.ts";
 import { linkTo, query } from "../route.ts";
 import { Details } from "./details.tsx";
+import { NewVote } from "./new-vote.tsx";
 
 /** The votes in one answer. */
 const PAGE = 100;
@@ -31,9 +33,14 @@ export function Votes() {
   );
   const listed = value?.votes ?? [];
   const link = (id: string): string => linkTo("votes", { show, before, id });
+  const isOpening = useSignal(false);
+  const onOpened = (id: string): void => {
+    isOpening.value = false;
+    location.hash = link(id);
+  };
   return (
     <>
-      <div class="title-row">
+      <div class="title-row votes-title">
         <h1>{t("Votes", "表决")}</h1>
         <fieldset class="segments" aria-label={t("Which votes", "表决范围")}>
           <button type="button" aria-pressed={show !== "all"} onClick={() => (location.hash = linkTo("votes"))}>
@@ -47,12 +54,16 @@ export function Votes() {
             {t("All", "全部")}
           </button>
         </fieldset>
+        <button type="button" class="primary" disabled={isOpening.value} onClick={() => (isOpening.value = true)}>
+          {t("New vote", "新建表决")}
+        </button>
       </div>
       {problem !== "" && (
         <p class="problem" role="alert">
           {problem}
         </p>
       )}
+      {isOpening.value && <NewVote onOpened={onOpened} onCancel={() => (isOpening.value = false)} />}
       <div class="votes">
         {chosen !== "" && (
           <Details
@@ -69,24 +80,16 @@ export function Votes() {
               <Summary vote={vote} link={link(String(vote.id))} isChosen={false} />
             </article>
           ))}
-        {value !== undefined && listed.length === 0 && chosen === "" && <NoVotes isAll={show === "all"} />}
+        {value !== undefined && listed.length === 0 && chosen === "" && (
+          <p class="soft">
+            {show === "all" ? t("There are no votes.", "没有表决。") : t("No vote is open.", "没有进行中的表决。")}
+          </p>
+        )}
         {listed.length === PAGE && (
           <a href={linkTo("votes", { show, before: String(listed.at(-1)!.id) })}>{t("Older votes", "更早的表决")}</a>
         )}
       </div>
     </>
-  );
-}
-
-function NoVotes({ isAll }: { readonly isAll: boolean }) {
-  return (
-    <div class="card no-votes">
-      <p>
-        {isAll ? t("There are no votes.", "没有表决。") : t("No vote is open.", "没有进行中的表决。")}{" "}
-        {t("Open one in the", "可在这里发起：")} <a href={linkTo("commands")}>{t("command line", "命令行")}</a>
-      </p>
-      <pre>{'PANEL.SET release VOTERS ann bob cy\nVOTE.OPEN release "ship 1.4" 3600000 THEN 3 SET version 1.4'}</pre>
-    </div>
   );
 }
 

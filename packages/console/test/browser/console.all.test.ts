@@ -45,6 +45,13 @@ describe.skipIf(chromium === undefined)("the console", () => {
     expect(await page.locator(".chart").count()).toBe(6);
   });
 
+  it("has a menu with groups, and explains the blocks without the word vote", async () => {
+    const { page } = await visit("#/agreement");
+    await page.getByText("Choose a block").waitFor();
+    expect(await page.locator("nav p").allTextContents()).toEqual(["Use", "Decide", "Operate", "Learn"]);
+    expect(await page.locator("main").innerText()).not.toMatch(/vote/i);
+  });
+
   it("writes keys that other replicas read, and shows what others write", async () => {
     const { page } = await visit("#/data");
     await page.getByRole("button", { name: "New key" }).click();

@@ -25,7 +25,7 @@ it.skipIf(chromium === undefined)("a key user signs in with its file, and create
   await page.getByLabel("New user").fill("shop");
   await page.getByLabel("Token").fill(token);
   await page.getByRole("textbox", { name: "Members" }).fill("r2");
-  await page.getByRole("button", { name: "Create" }).click();
+  await page.getByRole("button", { name: "Create the user" }).click();
   await page.getByRole("row", { name: /^shop .* r2/ }).waitFor();
   await expect.poll(() => cluster.redis(2, "AUTH", token)).toBe("OK");
   expect(await cluster.redis(1, "AUTH", token)).toContain("not bound to r1");

@@ -24,6 +24,13 @@ it.skipIf(chromium === undefined)("the console searches an index, and edits a fo
   await page.getByText("Keys that do not fit the schema: 1").waitFor();
   await find("@year:[1 x]");
   await page.getByText("at offset 9").waitFor();
+  await other.run(..."FT.CREATE chinese LANGUAGE chinese SCHEMA title TEXT".split(" "));
+  await find("机器");
+  await page.getByText("LANGUAGE chinese").waitFor();
+  await page.getByLabel("Index").selectOption("chinese");
+  await page.getByText("LANGUAGE chinese").waitFor({ state: "detached" });
+  await console.go("#/search?index=books");
+  await page.getByText("Matches: 2").waitFor();
   await find("machine @year:[1800 1900]");
   await page.getByText("Matches: 1").waitFor();
   expect(await page.locator("mark").allTextContents()).toEqual(["Machine"]);

@@ -2,9 +2,47 @@
 import { atScale } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { findChromium } from "../../../client/test/browser/chromium.ts";
-import { ConsolePage, LocalCluster, openBrowser } from "./open-console.ts";
+import { ConsolePage, LocalCluster, openBrowser, WAIT_MS } from "./open-console.ts";
 
 const chromium = atScale("all") ? findChromium() : undefined;
+
+it.skipIf(chromium === undefined)("the console opens votes on a new panel and on an existing one", async () => {
+  const [cluster, browser] = await Promise.all([LocalCluster.start(1), openBrowser(chromium!)]);
+  const console = await ConsolePage.open(browser, cluster.url(1));
+  const { page } = console;
+  const begin = async (subject: string): Promise<void> => {
+    await page.getByRole("button", { name: "New vote" }).click();
+    await page.getByLabel("Subject").fill(subject);
+    await page.getByLabel("Panel").fill("release");
+  };
+  const submit = (): Promise<void> => page.getByRole("button", { name: "Open the vote" }).click();
+  await console.go("#/votes");
+  await begin("ship 1.4");
+  await page.getByLabel("Voters").fill("ann=2, bob");
+  await page.getByLabel("on approval").fill("NOSUCH a");
+  await submit();
+  await page.getByRole("alert").waitFor();
+  // The refused vote has left its panel.
+  await expect.poll(() => page.getByLabel("Voters").isDisabled(), { timeout: WAIT_MS }).toBe(true);
+  await page.getByLabel("on approval").fill('SET version "1.4 final"\n\nINCR releases');
+  await submit();
+  await page.getByRole("button", { name: "Vote yes" }).click();
+  await page.getByText("approved").waitFor();
+  expect(await cluster.redis(1, "MGET", "version", "releases")).toBe('["1.4 final" "1"]');
+
+  await begin("ship 1.5");
+  await page.getByLabel("Threshold").selectOption("all");
+  await page.getByLabel("Hours").fill("0.5");
+  await page.getByLabel("on rejection").fill("SET refused 1.5");
+  await submit();
+  await page.getByRole("img", { name: "0 of 3 for yes" }).waitFor();
+  await page.getByText(/ min left$/).waitFor();
+  await page.getByRole("button", { name: "Vote no" }).click();
+  await page.getByText("rejected").waitFor();
+  expect(await cluster.redis(1, "GET", "refused")).toBe('"1.5"');
+  await console.close();
+  expect(console.problems.filter((text) => !/status of 4\d\d/.test(text))).toEqual([]);
+});
 
 it.skipIf(chromium === undefined)("the console shows the progress of votes, and lets voters vote", async () => {
   const [cluster, browser] = await Promise.all([LocalCluster.start(3), openBrowser(chromium!)]);
