@@ -157,6 +157,9 @@ describe("the published packages", () => {
       );
     await replies(0, ["SET", "a", "1"], "OK");
     await replies(2, ["GET", "a"], "1");
+    const page = await (await fetch(`http://${members[1]!.http}/`)).text();
+    const [script] = /console\/main-[\w-]+\.js/.exec(page) ?? [];
+    expect((await fetch(`http://${members[1]!.http}/${script}`)).status, page).toBe(200);
     local.kill("SIGTERM");
     expect((await exit)[0], log).toBe(0);
     for (const { pid } of members) if (pid !== undefined) expect(() => process.kill(pid, 0)).toThrow("ESRCH");

@@ -1,5 +1,5 @@
-// Prepares a release: sets the version, records the feature level, and builds and checks all packages. It commits nothing.
-// After a failure or a dry run, all files are as before.
+// Prepares a release: sets the version, records the feature level, and builds and checks all that a tag publishes.
+// It commits nothing. After a failure or a dry run, all files are as before.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
@@ -23,13 +23,16 @@ runScript(() => {
   try {
     write(files);
     step("npm", "run", "check");
+    // Without --push, this builds the packages, the chart and the image, and uploads nothing.
+    step("npm", "run", "release:publish");
     step("npm", "run", "test:all", "--", "scripts/pack");
-    step("npm", "run", "build");
     isKept = flag === undefined;
   } finally {
     if (!isKept) write(before);
   }
-  console.log(`\nVersion ${version} with feature level ${LEVEL_MAX} has passed. Its packages are in dist.`);
+  console.log(
+    `\nVersion ${version} with feature level ${LEVEL_MAX} has passed. Its packages and its chart are in dist.`,
+  );
   const next = `git commit -am "release: ${version}" && git tag v${version} && git push origin HEAD v${version}`;
   console.log(isKept ? `Read git diff, then publish it:\n  ${next}` : "This was a dry run: no file has changed.");
 });
