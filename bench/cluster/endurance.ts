@@ -1,8 +1,7 @@
 // Resources of a running cluster: CPU time while it is idle, then memory and disk under an hour of load. The load overwrites
 // the same keys or lets them expire, so any unlimited growth is a defect.
 
-import { readdirSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { endScope } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
@@ -145,8 +144,5 @@ function residentMib(cluster: ProcessCluster, index: number): number {
 }
 
 function diskMib(cluster: ProcessCluster, index: number): number {
-  let blocks = 0;
-  for (const entry of readdirSync(cluster.directoryOf(index), { recursive: true, withFileTypes: true }))
-    if (entry.isFile()) blocks += statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false })?.blocks ?? 0;
-  return (blocks * 512) / 2 ** 20;
+  return cluster.diskBytes(index) / 2 ** 20;
 }

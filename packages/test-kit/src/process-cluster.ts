@@ -2,7 +2,16 @@
 // its ports and its disk. Members can be added, replaced and removed.
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { genesisHash, toHex } from "@quorate/core";
@@ -24,9 +33,10 @@ import { freePorts } from "./ports.ts";
 import { endProcess, spawnGuarded, startProcess } from "./process.ts";
 import { RespClient } from "./resp.ts";
 import { temporaryDirectory } from "./temporary-directory.ts";
-import { waitUntil } from "./wait.ts";
+import { pause, waitUntil } from "./wait.ts";
 
 const LOG_LINES = 8;
+const JOIN_AGAIN_MS = 1000;
 const SERVERS = SERVICES.flatMap(({ name, server }) => (server === undefined ? [] : name));
 /** Each replica has a port for its peers, and then one for each server. */
 const PORTS = 1 + SERVERS.length;
@@ -43,6 +53,10 @@ export interface ProcessClusterOptions {
   readonly operators?: readonly string[];
   /** The replicas also run the etcd server. */
   readonly etcd?: boolean;
+  /** The file with the keys that encrypt the data of every replica, and the backup. */
+  readonly encryptionFile?: string;
+  /** The bundle of another build. */
+  readonly entry?: string;
   /** The Redis port of the first replica. Default: a free one. */
   readonly firstRedisPort?: number;
   /** Flags of `quorate start`, for every replica. */
@@ -69,6 +83,8 @@ export async function startProcessCluster({
   backup,
   byzantine = 0,
   durability = "fsync",
+  encryptionFile,
+  entry,
   etcd = false,
   firstRedisPort,
   flags = [],
@@ -77,8 +93,8 @@ export async function startProcessCluster({
   operators,
   readyMs = 60_000,
 }: ProcessClusterOptions = {}): Promise<ProcessCluster> {
-  const [node = "", entry = ""] = await quorateCommand();
-  const command = [node, ...nodeFlags, entry];
+  const command = [process.execPath, ...nodeFlags, entry ?? (await quorateCommand())[1]!];
+  const encryption = encryptionFile === undefined ? [] : ["--encryption-file", encryptionFile];
   const free = await freePorts(PORTS * replicas);
   const ports = firstRedisPort === undefined ? free : free.with(1 + SERVERS.indexOf("redis"), firstRedisPort);
   const directory = join(temporaryDirectory("cluster"), "cluster");
@@ -89,7 +105,7 @@ export async function startProcessCluster({
     [
       ...[
         ...command,
-        ...(backup === undefined ? ["init"] : ["restore", backup]),
+        ...(backup === undefined ? ["init"] : ["restore", backup, ...encryption]),
         "--members",
         members.join(","),
         "--dir",
@@ -103,7 +119,15 @@ export async function startProcessCluster({
   );
   const [code] = await once(init, "exit");
   if (code !== 0) throw new Error(`quorate init exited with code ${code}`);
-  const cluster = new ProcessCluster({ command, directory, durability, etcd, flags, ports: [...ports], readyMs });
+  const cluster = new ProcessCluster({
+    command,
+    directory,
+    durability,
+    etcd,
+    flags: [...encryption, ...flags],
+    ports: [...ports],
+    readyMs,
+  });
   await Promise.all(members.map((_, index) => cluster.start(index)));
   return cluster;
 }
@@ -119,6 +143,8 @@ interface Parts {
 }
 
 export class ProcessCluster {
+  /** Runs the commands that change the members. A cluster with users or operators needs it. */
+  administer: ((words: readonly string[]) => Promise<void>) | undefined;
   readonly #parts: Parts;
   readonly #running = new Map<number, ChildProcess>();
   readonly #serving = new Set<number>();
@@ -163,6 +189,15 @@ export class ProcessCluster {
   /** The folder with the replica's configuration, key, data and log. */
   directoryOf(index: number): string {
     return join(this.#parts.directory, `r${index + 1}`);
+  }
+
+  /** The space that the replica's data use. Throws `ENOENT` if the replica removes a folder meanwhile. */
+  diskBytes(index: number): number {
+    let blocks = 0;
+    for (const entry of readdirSync(join(this.directoryOf(index), "data"), { recursive: true, withFileTypes: true }))
+      if (entry.isFile())
+        blocks += statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false })?.blocks ?? 0;
+    return blocks * 512;
   }
 
   process(index: number): ChildProcess {
@@ -231,8 +266,18 @@ export class ProcessCluster {
     writeFileSync(join(folder, "genesis.json"), genesis);
     writeFileSync(join(folder, "quorate.yaml"), JSON.stringify(config));
     await writePrivateKey(join(folder, "key.pem"), privateKey);
-    const answer = await requestJoin(asked, joinWords({ ...asked, name, address: listen, token: token.privateKey }));
-    if ("error" in answer) throw new Error(`${name} cannot join: ${answer.error}`);
+    const words = joinWords({ ...asked, name, address: listen, token: token.privateKey });
+    let error = "";
+    // `quorate join` also repeats the request, unless the cluster refuses the token.
+    const hasJoined = async (): Promise<boolean> => {
+      const answer = await requestJoin(asked, words);
+      if (!("error" in answer)) return true;
+      error = answer.error;
+      if (/^(ERR|NOPERM) /.test(error)) throw new Error(`${name} cannot join: ${error}`);
+      await pause(JOIN_AGAIN_MS);
+      return false;
+    };
+    await waitUntil(hasJoined, () => `the join of ${name}: ${error}`, this.#parts.readyMs);
     return index;
   }
 
@@ -303,6 +348,7 @@ export class ProcessCluster {
 
   /** Repeats the command while the replica has no quorum. */
   async #change(via: number, ...words: readonly string[]): Promise<void> {
+    if (this.administer !== undefined) return await this.administer(words);
     const client = await RespClient.connect(this.redisPort(via));
     let reply = "";
     const isAnswered = async (): Promise<boolean> => {
