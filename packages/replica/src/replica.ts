@@ -675,7 +675,7 @@ class OpenReplica implements OpenedReplica {
         this.#announceSoon();
       },
       admit: (inquiry) => {
-        const roster = this.#instance?.machine.membership;
+        const roster = () => this.#instance?.machine.membership;
         return admit(
           { replica: this, cluster: this.#cluster, roster, description: this.#options.description },
           inquiry,

@@ -1,6 +1,13 @@
 // Answers the inquiries of a replica that wants to join; join.ts sends them.
 import { type Cluster, CommandError, checkJoin, type Roster } from "@quorate/machine";
-import { type Address, indeterminateText, printAddress, type RunningReplica, refusalText } from "@quorate/server";
+import {
+  type Address,
+  indeterminateText,
+  type Outcome,
+  printAddress,
+  type RunningReplica,
+  refusalText,
+} from "@quorate/server";
 import { z } from "zod";
 import type { JoinAnswer } from "./join.ts";
 
@@ -16,7 +23,7 @@ export interface AdmitOptions {
   readonly replica: RunningReplica;
   readonly cluster: Cluster;
   /** That of the own state; undefined while the state is not open. */
-  readonly roster: Roster | undefined;
+  roster(): Roster | undefined;
   readonly description: Description | undefined;
 }
 
@@ -49,7 +56,9 @@ function describe({ description, replica }: AdmitOptions, from: number): unknown
 }
 
 /** Only a request with an open invitation reaches the log, so that strangers cannot fill it. */
-async function join({ cluster, replica, roster }: AdmitOptions, words: readonly string[]): Promise<JoinAnswer> {
+async function join(options: AdmitOptions, words: readonly string[], isCurrent = false): Promise<JoinAnswer> {
+  const { cluster, replica } = options;
+  const roster = options.roster();
   const { ready, why } = replica.ready();
   const unready = { error: `NOQUORUM ${replica.name} is not ready (${why}); ask another member` };
   if (roster === undefined) return unready;
@@ -58,8 +67,13 @@ async function join({ cluster, replica, roster }: AdmitOptions, words: readonly 
     // A repeated request needs no quorum: the quorum may already need the replica that asks.
     if (roster.invitations.every((invitation) => invitation.number !== number)) return { reply: String(number) };
   } catch (error) {
-    if (error instanceof CommandError) return ready ? { error: error.message } : unready;
-    throw error;
+    if (!(error instanceof CommandError)) throw error;
+    if (!ready) return unready;
+    if (isCurrent) return { error: error.message };
+    // A refusal is final, but a ready replica can still lack the invitation. After a read, it has all earlier writes.
+    const { kind } = await new Promise<Outcome>((resolve) => replica.read([Buffer.from("MEMBER.LIST")], resolve));
+    if (kind !== "reply") return { error: refusalText("no-quorum", replica.machineConfig) };
+    return await join(options, words, true);
   }
   if (!ready) return unready;
   const command = ["MEMBER.JOIN", ...words].map((word) => Buffer.from(word));
