@@ -1,50 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { DEFAULT_CONFIG, OK, type Reply } from "@quorate/machine";
 import { pause, RespClient, SEED, scaled } from "@quorate/test-kit";
-import { splitLine } from "@quorate/test-kit/driver";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
-import { EXAMPLES, userOf, type Words } from "./examples.ts";
-import { DEADLINE_LOADS, UPKEEP_LOADS } from "./loads.ts";
-import { World } from "./world.ts";
-import { inputsOf, productsOf } from "./worst.ts";
+import { worstInputs } from "./hostile-tenant.ts";
 
 const LOAD_MS = scaled({ small: 10_000, all: 15_000, long: 300_000 });
 const DELAY_MS = 50;
-
-/** Keeps the commands of `eve` for a real cluster. */
-class Recorder extends World {
-  readonly lines: Words[] = [];
-
-  override all(user: string, commands: readonly Words[]): readonly Reply[] {
-    if (user === "eve") this.lines.push(...commands);
-    return commands.map(() => OK);
-  }
-
-  override as(user: string, line: string): string {
-    this.all(user, [splitLine(line)]);
-    return "OK";
-  }
-}
-
-/** Without an end. Each load or product of large inputs is followed by some of the inputs from examples. */
-function* worstInputs(): Generator<readonly Words[], never> {
-  const loads = Object.values({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }).filter((load) => load.isOutsideTenants !== true);
-  const examples = EXAMPLES.filter((example) => userOf(example) === "eve" && example.command.blocks === undefined);
-  const products = productsOf(DEFAULT_CONFIG);
-  for (let turn = SEED; ; turn++) {
-    const recorder = new Recorder();
-    recorder.filler = "x".repeat(turn % 2 === 0 ? DEFAULT_CONFIG.valueBytesMax : 100);
-    loads[(turn >> 1) % loads.length]!.arm(recorder, "eve", turn % 2 === 0 ? 4 : 500);
-    yield recorder.lines;
-    yield [...products[turn % products.length]!.lines, ["FT.DROPINDEX", "numbers"]];
-    for (let at = 0; at < 4; at++) {
-      const inputs = inputsOf(examples[(97 * (4 * turn + at)) % examples.length]!, DEFAULT_CONFIG);
-      yield inputs[turn % inputs.length]!.lines;
-    }
-  }
-}
 
 /** The milliseconds by which a timer and the end of a lease are late, as a client sees them. */
 async function measure(client: RespClient, until: number): Promise<Record<"timer" | "lock", number[]>> {
@@ -94,7 +56,7 @@ it(
     const until = performance.now() + LOAD_MS;
     let count = 0;
     async function attack(): Promise<void> {
-      for (const lines of worstInputs()) {
+      for (const lines of worstInputs(SEED)) {
         if (performance.now() > until) return;
         for (const words of lines) eve.send(words);
         // The server disconnects a client whose command is too large.

@@ -1,4 +1,4 @@
-// The `quorate` command of an imagined next release; upgrade.all.test.ts bundles it with a higher `LEVEL_MAX`. From that level on:
+// The `quorate` command of an imagined next release; bundle-next-build.ts bundles it with a higher `LEVEL_MAX`. From that level on:
 //
 // - `SET` stores its value behind a version byte, and replies `STORED`. `GET` reads both formats.
 // - `GET` has the option `LENGTH`.

@@ -1,7 +1,7 @@
 // Follows docs/upgrades.md with two real builds: this one, and one with a higher level (next-build.ts).
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -9,33 +9,18 @@ import { connect } from "@quorate/client";
 import { LEVEL_MAX } from "@quorate/core";
 import { atEnd, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
-import type { Plugin } from "esbuild";
-import { afterAll, beforeAll, expect, it } from "vitest";
-import { bundleOptions, inOnePiece } from "../../../../scripts/bundle.mjs";
+import { beforeAll, expect, it } from "vitest";
 import { consoleExamples, outputPattern } from "../cli/console-examples.ts";
 import { run } from "../cli/run.ts";
+import { bundleNextBuild } from "./bundle-next-build.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
-const folder = join(root, "packages/node/.run", `next-${process.pid}`);
-const next = join(folder, "bin.mjs");
 const [OLD, NEW] = [LEVEL_MAX, LEVEL_MAX + 1];
 
-const higherLevel: Plugin = {
-  name: "higher-level",
-  setup: (build) =>
-    build.onLoad({ filter: /core\/src\/level\.ts$/ }, ({ path }) => ({
-      loader: "ts",
-      contents: readFileSync(path, "utf8").replace(`LEVEL_MAX: Level = ${OLD}`, `LEVEL_MAX: Level = ${NEW}`),
-    })),
-};
-
-beforeAll(() =>
-  inOnePiece(root, "packages/node/test/levels/next-build.ts", {
-    outfile: next,
-    plugins: [...bundleOptions().plugins!, higherLevel],
-  }),
-);
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+let next: string;
+beforeAll(async () => {
+  next = await bundleNextBuild();
+});
 
 /** The page calls the levels 1 and 2. */
 const examples = consoleExamples(

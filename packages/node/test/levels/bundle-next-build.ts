@@ -1,0 +1,34 @@
+// Bundles next-build.ts with a `LEVEL_MAX` that is higher by one.
+import { readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { LEVEL_MAX } from "@quorate/core";
+import { atEnd } from "@quorate/test-kit";
+import type { Plugin } from "esbuild";
+import { bundleOptions, inOnePiece } from "../../../../scripts/bundle.mjs";
+
+const root = fileURLToPath(new URL("../../../..", import.meta.url));
+
+const higherLevel: Plugin = {
+  name: "higher-level",
+  setup: (build) =>
+    build.onLoad({ filter: /core\/src\/level\.ts$/ }, ({ path }) => ({
+      loader: "ts",
+      contents: readFileSync(path, "utf8").replace(
+        `LEVEL_MAX: Level = ${LEVEL_MAX}`,
+        `LEVEL_MAX: Level = ${LEVEL_MAX + 1}`,
+      ),
+    })),
+};
+
+/** Returns the path of the command. The bundle is removed with the scope of the test kit. */
+export async function bundleNextBuild(): Promise<string> {
+  const folder = join(root, "packages/node/.run", `next-${process.pid}`);
+  atEnd(() => rmSync(folder, { recursive: true, force: true }));
+  const outfile = join(folder, "bin.mjs");
+  await inOnePiece(root, "packages/node/test/levels/next-build.ts", {
+    outfile,
+    plugins: [...bundleOptions().plugins!, higherLevel],
+  });
+  return outfile;
+}
