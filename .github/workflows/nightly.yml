@@ -72,6 +72,34 @@ jobs:
       - run: bash -c "$COMMAND"
       - if: failure()
         run: echo "::error::To repeat this job, run $COMMAND"
+  soak:
+    needs: seed
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        mode: [crash, byzantine]
+    env:
+      COMMAND: npm run test:long -- soak --mode ${{ matrix.mode }} --minutes 60 --seed ${{ needs.seed.outputs.day }}
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "24"
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - run: bash -c "$COMMAND"
+      - if: failure()
+        run: echo "::error::To repeat this job, run $COMMAND"
+      - if: always()
+        uses: actions/upload-artifact@v6
+        with:
+          name: soak-${{ matrix.mode }}
+          path: .campaign/soak
+          include-hidden-files: true
   slither:
     runs-on: ubuntu-latest
     timeout-minutes: 20

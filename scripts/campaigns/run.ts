@@ -2,11 +2,12 @@
 // stopped continues there. A campaign runs as a bundle, and its results belong to that bundle: after a change to the code
 // that it runs, it starts again; edits during the run have no effect on it.
 //
-//   npm run test:long                       all tests at their largest size, then all campaigns: hours on two cores
+//   npm run test:long                       all tests at their largest size, then all campaigns and the soak: hours
 //   npm run test:long -- simulator          one campaign (--help lists them)
 //   npm run test:long -- simulator --to 500 its first 500 seeds
 //   npm run test:long -- votes --from 9000  as many seeds as usual, from seed 9000 on
 //   npm run test:long -- programs           the test files with "programs" in their paths
+//   npm run test:long -- soak               real clusters with all features under faults; --mode, --minutes, --seed, --canary
 import { spawn } from "node:child_process";
 import { createHash, randomInt } from "node:crypto";
 import { once } from "node:events";
@@ -133,6 +134,29 @@ async function runTests(filters: readonly string[]): Promise<boolean> {
   return status === 0;
 }
 
+const SOAK_MODES = ["crash", "byzantine"];
+const SOAK_MINUTES = "20";
+
+/** Runs one mode, or both side by side. */
+async function runSoak(options: {
+  mode?: string;
+  minutes?: string;
+  seed?: string;
+  canary?: boolean;
+}): Promise<boolean> {
+  const { canary, minutes = SOAK_MINUTES, mode } = options;
+  if (mode !== undefined && !SOAK_MODES.includes(mode))
+    throw new UsageError(`--mode is "${mode}"; use ${SOAK_MODES.join(" or ")}`);
+  if (!(Number(minutes) >= 1)) throw new UsageError(`--minutes takes a number from 1, not "${minutes}"`);
+  const seed = String(seedOption("seed", options.seed) ?? randomInt(1e9));
+  const program = [...process.execArgv, join(root, "packages/node/test/soak/main.ts")];
+  const ends = (mode === undefined ? SOAK_MODES : [mode]).map((each) => {
+    const words = [...program, each, minutes, seed, ...(canary === true ? ["canary"] : [])];
+    return once(spawn(process.execPath, words, { cwd: root, stdio: ["ignore", "inherit", "inherit", "ipc"] }), "exit");
+  });
+  return (await Promise.all(ends)).every(([status]) => status === 0);
+}
+
 function seedOption(name: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const seed = readSeed(text);
@@ -143,17 +167,26 @@ function seedOption(name: string, text: string | undefined): number | undefined 
 async function main(): Promise<number> {
   const { positionals, values } = parseArgs({
     allowPositionals: true,
-    options: { from: { type: "string" }, to: { type: "string" }, help: { type: "boolean" } },
+    options: {
+      from: { type: "string" },
+      to: { type: "string" },
+      help: { type: "boolean" },
+      mode: { type: "string" },
+      minutes: { type: "string" },
+      seed: { type: "string" },
+      canary: { type: "boolean" },
+    },
   });
   if (values.help === true) {
     for (const [name, { about, to }] of Object.entries(CAMPAIGNS))
       console.log(`${name.padEnd(12)} ${about} (0 to ${to})`);
+    console.log(`${"soak".padEnd(12)} all features under faults (--mode, --minutes ${SOAK_MINUTES}, --seed, --canary)`);
     return 0;
   }
   const [from = 0, to] = [seedOption("from", values.from), seedOption("to", values.to)];
   if (to !== undefined && to <= from) throw new UsageError(`--to is ${to}; use a larger seed than the first, ${from}`);
   const all = positionals.length === 0;
-  const filters = positionals.filter((name) => !Object.hasOwn(CAMPAIGNS, name));
+  const filters = positionals.filter((name) => name !== "soak" && !Object.hasOwn(CAMPAIGNS, name));
   // Tests first: a mistyped name shows at once.
   let passed = !(all || filters.length > 0) || (await runTests(filters));
   for (const [name, campaign] of Object.entries(CAMPAIGNS)) {
@@ -169,6 +202,7 @@ async function main(): Promise<number> {
     console.log(problems.length === 0 ? "passed\n" : `${problems.length} problems:\n${problems.join("\n")}\n`);
     passed &&= problems.length === 0;
   }
+  if (all || positionals.includes("soak")) passed = (await runSoak(values)) && passed;
   return passed ? 0 : 1;
 }
 

@@ -6,6 +6,7 @@ export interface Series {
 }
 
 const [WIDTH, MARGIN, TOP] = [520, 16, 62];
+const TICKS_MAX = 20;
 const STYLE = `text{font:13px system-ui,sans-serif;fill:#1f2430}.title{font-size:15px;font-weight:600}
 .page{fill:#fff;stroke:#d9dde5}.grid{stroke:#d9dde5}.s0{color:#2458d3}.s1{color:#c2610c}
 @media(prefers-color-scheme:dark){text{fill:#e4e7ee}.page{fill:#171a21;stroke:#363c49}.grid{stroke:#363c49}.s0{color:#7aa2ff}.s1{color:#f0a35e}}`;
@@ -44,7 +45,7 @@ export function lineChart(
       text(left - 6, yOf(y) + 4, String(y), "end"),
     ]),
     ...xs
-      .filter(Number.isInteger)
+      .filter((x) => x % Math.ceil((last - first) / TICKS_MAX) === 0)
       .flatMap((x) => [grid(`M${xOf(x)} ${TOP}V${bottom}`), text(xOf(x), bottom + 17, String(x), "middle")]),
     text((left + right) / 2, bottom + 37, xTitle, "middle"),
     ...series.map(({ values }, at) => {

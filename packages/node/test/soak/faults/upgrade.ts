@@ -1,0 +1,25 @@
+// Installs the imagined next release on one replica after the other, and raises the feature level.
+import { cmd } from "@quorate/client";
+import { LEVEL_MAX } from "@quorate/core";
+import { waitUntil } from "@quorate/test-kit";
+import { bundleNextBuild } from "../../levels/bundle-next-build.ts";
+import { PATIENCE_MS } from "../journal.ts";
+import { nameOf } from "../replicas.ts";
+import type { Fault } from "../soak.ts";
+
+const NEXT = LEVEL_MAX + 1;
+
+export const upgrade: Fault = async ({ journal, replicas, rng }) => {
+  replicas.entry = await bundleNextBuild();
+  for (const index of rng.shuffle(replicas.members)) {
+    journal.note(`upgrade ${nameOf(index)}`);
+    replicas.expectEnd(index);
+    await replicas.cluster.stop(index);
+    await replicas.start(index);
+  }
+  const levels = () => journal.commit("administration", replicas.admin, cmd.level());
+  await waitUntil(async () => (await levels()).possible === NEXT, `support for level ${NEXT}`, PATIENCE_MS);
+  journal.note(`raise the level to ${NEXT}`);
+  await replicas.change(["LEVEL.RAISE", String(NEXT)]);
+  await waitUntil(async () => (await levels()).level === NEXT, `level ${NEXT}`, PATIENCE_MS);
+};

@@ -1,0 +1,184 @@
+// The cluster of a soak, and its administrator. A replica that ends without a fault aborts the run.
+import type { ChildProcess } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Client, cmd, type Value } from "@quorate/client";
+import { importVoterKey, signBallot, voteCmd } from "@quorate/client/votes";
+import { operatorsVote } from "@quorate/core";
+import { type LinkFaults, makeEncryptionKey, NO_LINK_FAULTS } from "@quorate/replica";
+import { pause, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import type { ClusterMessage } from "../../src/cli/start/local-faults.ts";
+import { type Journal, PATIENCE_MS } from "./journal.ts";
+import { connectAs, FIRST_USER, KEYS, otherUsers } from "./users.ts";
+
+export type Mode = "crash" | "byzantine";
+
+export interface Endpoint {
+  readonly name: string;
+  readonly redisPort: number;
+  readonly httpUrl: string;
+  readonly etcdUrl: string;
+  readonly genesisFile: string;
+}
+
+/** A leak shows only in a process that lives long. So this replica keeps its seat, its disk and, after the first minutes, its process. */
+export const LASTING = 0;
+const HEAP = "--max-old-space-size=512";
+const PROBE = ["--expose-gc", "--import", new URL("heap-probe.mjs", import.meta.url).href];
+const LOG_CHARS = 3000;
+
+export const nameOf = (index: number): string => `r${index + 1}`;
+
+export const endpointOf = (cluster: ProcessCluster, index: number, name = nameOf(index)): Endpoint => ({
+  name,
+  redisPort: cluster.redisPort(index),
+  httpUrl: cluster.httpUrl(index),
+  etcdUrl: cluster.etcdUrl(index),
+  genesisFile: join(cluster.directoryOf(index), "genesis.json"),
+});
+
+export async function startReplicas(mode: Mode, ledger: object, journal: Journal): Promise<Replicas> {
+  const encryptionFile = join(temporaryDirectory("soak"), "data.key");
+  writeFileSync(encryptionFile, makeEncryptionKey(), { mode: 0o600 });
+  const [, entry = ""] = await quorateCommand();
+  const cluster = await startProcessCluster({
+    replicas: mode === "crash" ? 3 : 4,
+    encryptionFile,
+    entry,
+    etcd: true,
+    ledger,
+    nodeFlags: [HEAP, ...PROBE],
+    readyMs: PATIENCE_MS,
+  });
+  return new Replicas({ cluster, encryptionFile, entry, journal, mode });
+}
+
+export class Replicas {
+  readonly cluster: ProcessCluster;
+  readonly mode: Mode;
+  readonly encryptionFile: string;
+  /** The replicas that clients choose from, whether they run or not. */
+  members: readonly number[];
+  /** The bundle that replicas start with. */
+  entry: string;
+  readonly #journal: Journal;
+  readonly #mayEnd = new WeakSet<ChildProcess>();
+  #admin: Client | undefined;
+
+  constructor(parts: Pick<Replicas, "cluster" | "encryptionFile" | "entry" | "mode"> & { readonly journal: Journal }) {
+    this.cluster = parts.cluster;
+    this.mode = parts.mode;
+    this.encryptionFile = parts.encryptionFile;
+    this.entry = parts.entry;
+    this.#journal = parts.journal;
+    this.members = this.cluster.serving.toSorted();
+    this.cluster.administer = (words) => this.change(words);
+    for (const index of this.members) this.#watch(index);
+  }
+
+  get urls(): readonly string[] {
+    return this.members.map((index) => this.cluster.httpUrl(index));
+  }
+
+  get admin(): Client {
+    return (this.#admin ??= connectAs("admin", this.urls));
+  }
+
+  endpoint(index: number): Endpoint {
+    return endpointOf(this.cluster, index);
+  }
+
+  /** Creates the users, and enters Byzantine mode. The administrator is also the only operator. */
+  async addUsers(): Promise<void> {
+    const first = await RespClient.connect(this.cluster.redisPort(LASTING));
+    const reply = await first.run(...FIRST_USER);
+    first.close();
+    if (reply !== "OK") throw new Error(`the first user was not created: ${reply}`);
+    const isClosed = async (url: string): Promise<boolean> => (await fetch(`${url}/v1/status`)).status === 401;
+    for (const url of this.urls) await waitUntil(() => isClosed(url), "the first user", PATIENCE_MS);
+    const admin = connectAs("admin", this.urls[LASTING]!);
+    const run = (words: readonly string[]) => this.#journal.commit("administration", admin, cmd.command(...words));
+    for (const words of otherUsers(this.members.map(nameOf))) await run(words);
+    if (this.mode === "byzantine") {
+      const enter = ["MEMBER.FAULTS", "0", "1", "OPERATORS", "MAJORITY", KEYS.admin.publicKey];
+      while ((await run(enter)) === "PREPARING") await pause(200);
+    }
+    await admin.close();
+    // A replica that answers this read has applied the users.
+    for (const url of this.urls) {
+      const client = connectAs("admin", url);
+      const isGuarded = await this.#journal.commit("administration", client, cmd.query("USER.GUARDED"));
+      if (isGuarded !== Number(this.mode === "byzantine")) throw new Error(`USER.GUARDED is ${isGuarded} at ${url}`);
+    }
+  }
+
+  /** Runs a command once, as the administrator. */
+  run(...words: readonly string[]): Promise<Value> {
+    return this.#journal.commit("administration", this.admin, cmd.command(...words));
+  }
+
+  /** Runs a command that needs a vote of the operators in Byzantine mode. */
+  async change(words: readonly string[]): Promise<void> {
+    if (this.mode === "crash") return void (await this.run(...words));
+    const id = Number(await this.run(...operatorsVote(words[0]!, words)));
+    const vote = await this.#journal.commit("administration", this.admin, voteCmd.get(id));
+    const key = await importVoterKey(KEYS.admin.pem);
+    const ballot = voteCmd.cast(id, key.voter, true, await signBallot(vote!, key, true));
+    const state = await this.#journal.commit("administration", this.admin, ballot);
+    if (state !== "approved") throw new Error(`the vote ${id} on ${words.join(" ")} is ${state}`);
+  }
+
+  async start(index: number): Promise<void> {
+    await this.cluster.start(index, [], this.entry);
+    this.#watch(index);
+  }
+
+  /** The present process of the replica may end from now on. */
+  expectEnd(index: number): void {
+    this.#mayEnd.add(this.cluster.process(index));
+  }
+
+  kill(index: number): Promise<void> {
+    this.expectEnd(index);
+    return this.cluster.kill(index);
+  }
+
+  /** Uses the faults of `quorate local`. Without any, it repairs the links. */
+  setLinks(index: number, faults: Partial<LinkFaults> = {}): void {
+    const links = { ...NO_LINK_FAULTS, ...faults };
+    this.cluster
+      .process(index)
+      .send({ kind: "local-cluster", members: [], freePlace: 1, links } satisfies ClusterMessage, () => {});
+  }
+
+  /** Starts a cluster of one replica with the content of a backup. */
+  async restore(backup: string): Promise<Endpoint> {
+    const { encryptionFile, entry } = this;
+    const options = { backup, encryptionFile, entry, etcd: true, nodeFlags: [HEAP], readyMs: PATIENCE_MS };
+    return endpointOf(await startProcessCluster({ ...options, replicas: 1 }), 0, "the restored backup");
+  }
+
+  /** Each running replica sends its heap a moment later. A frozen one does so when it continues. */
+  measure(): void {
+    for (const index of this.cluster.serving) this.cluster.process(index).send({ kind: "heap" }, () => {});
+  }
+
+  #watch(index: number): void {
+    const child = this.cluster.process(index);
+    child.on("message", ({ bytes, kind }: { readonly kind: string; readonly bytes: number }) => {
+      if (kind !== "heap" || this.#mayEnd.has(child)) return;
+      this.#journal.measure(`heap of ${nameOf(index)}`, bytes);
+      try {
+        this.#journal.measure(`disk of ${nameOf(index)}`, this.cluster.diskBytes(index));
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+      }
+    });
+    child.once("exit", (code, signal) => {
+      if (this.#mayEnd.has(child)) return;
+      const log = readFileSync(join(this.cluster.directoryOf(index), "log.jsonl"), "utf8").slice(-LOG_CHARS);
+      this.#journal.abort(new Error(`${nameOf(index)} has ended with ${code ?? signal}; the end of its log:\n${log}`));
+    });
+  }
+}

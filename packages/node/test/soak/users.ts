@@ -1,0 +1,33 @@
+// The users of a soak. They fit a guarded cluster: each has a key, or is bound to members.
+import { type Client, connect } from "@quorate/client";
+import { generateUserKey, keyUser } from "@quorate/client/keys";
+import { tokenHash } from "@quorate/server";
+import { atEnd } from "@quorate/test-kit";
+
+/** The user of the clients that cannot sign: those of Redis, WebSocket, etcd and Ethereum. */
+export const PROGRAMS = { name: "programs", token: "programs".padEnd(32, "0") };
+
+/** `shop` is in a tenant. */
+export const KEYS = { admin: await generateUserKey(), app: await generateUserKey(), shop: await generateUserKey() };
+
+export type KeyUser = keyof typeof KEYS;
+
+export const FIRST_USER = ["USER.SET", "admin", "KEY", KEYS.admin.publicKey, "+@all"];
+
+export const otherUsers = (members: readonly string[]): readonly (readonly string[])[] => [
+  ["USER.SET", "app", "KEY", KEYS.app.publicKey, "+@all", "-@admin"],
+  ["TENANT.SET", "shop"],
+  ["USER.SET", "shop", "KEY", KEYS.shop.publicKey, "+@all", "-@admin", "TENANT", "shop"],
+  [
+    ...["USER.SET", PROGRAMS.name, "TOKENHASH", tokenHash(PROGRAMS.token), "+@all", "-@admin"],
+    ...members.flatMap((member) => ["MEMBER", member]),
+  ],
+];
+
+/** With one URL, the client believes that replica and uses no other one. */
+export function connectAs(user: KeyUser, urls: string | readonly string[]): Client {
+  const only = typeof urls === "string" ? { byzantine: 0, followMembers: false } : {};
+  const client = connect(urls, { ...keyUser({ user, key: KEYS[user] }), ...only });
+  atEnd(() => client.close());
+  return client;
+}

@@ -1,0 +1,8 @@
+import { Redis } from "ioredis";
+
+/** One connection that repeats no command, so that the caller sees each outcome. The caller must connect it. */
+export function plainIoredis(port: number): Redis {
+  const options = { lazyConnect: true, enableReadyCheck: false, disableClientInfo: true, retryStrategy: () => null };
+  // Without a listener, ioredis prints each lost connection.
+  return new Redis({ host: "127.0.0.1", port, ...options }).on("error", () => {});
+}
