@@ -5,7 +5,7 @@ import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
 import { littleEndian } from "../../src/module/rdb/compact.ts";
 import { ByteReader } from "../../src/module/rdb/reader.ts";
-import { sealed } from "../../src/module/rdb/seal.ts";
+import { sealed, unsealed } from "../../src/module/rdb/seal.ts";
 import { dumpLength, dumpString } from "../../src/module/rdb/writer.ts";
 
 const COPY_BYTES = 264;
@@ -31,6 +31,25 @@ describe("RESTORE", () => {
   const [listpack, ziplist] = [packed(6, "\x01\x01"), packed(10, "\x02\xf2")];
   const integers = compressed(littleEndian(2, 4) + littleEndian(ELEMENTS, 4), "\x01\x01", COPIES);
   const stream = (node: string): string => `\x13\x01${dumpString("\0".repeat(16))}${node}`;
+
+  it("accepts no changed byte of a stream with which later commands fail for a defect", () => {
+    const driver = new Driver();
+    for (const id of [1, 2, 3, 4, 5]) driver.cli(`XADD model ${id}-1 f v`);
+    driver.cli("XGROUP CREATE model old 0");
+    driver.cli("XREADGROUP GROUP old c COUNT 2 STREAMS model >");
+    const dump = unsealed((driver.run("DUMP", "model") as Extract<Reply, { kind: "bulk" }>).value);
+    const read = (group: string) => `XREADGROUP GROUP ${group} c COUNT 1 STREAMS s >`;
+    const later = ["XGROUP CREATE s new 0", ...["new", "new", "old", "old"].map(read), "XINFO STREAM s FULL", "DUMP s"];
+    let accepted = 0;
+    for (let at = 1; at < dump.length; at++)
+      for (const byte of ["\x00", "\x01", "\x3f"]) {
+        const changed = sealed(dump.slice(0, at) + byte + dump.slice(at + 1));
+        if (driver.run("RESTORE", "s", "0", changed, "REPLACE").kind === "error") continue;
+        accepted++;
+        for (const line of later) expect(driver.cli(line), `byte ${at}: ${line}`).not.toContain("was not applied");
+      }
+    expect(accepted).toBeGreaterThan(20);
+  });
 
   it.each([
     ["a quicklist of listpacks", `\x12\x01\x02${listpack}`],

@@ -103,6 +103,7 @@ export function readStreamDump({ budget, keys }: CommandContext, reader: DumpRea
     readId(reader);
     stream.maxDeletedId = readId(reader);
     stream.entriesAdded = safeLength(reader);
+    if (stream.entriesAdded < stream.length) throw errors.badFormat();
   }
   for (let left = reader.length(); left > 0; left--) readGroup(reader, stream, form);
   stream.pack();
