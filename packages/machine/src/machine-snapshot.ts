@@ -100,6 +100,8 @@ export class Restoration {
     for (const [key, value] of entries) {
       if (key < DIGESTS_KEY)
         throw new SnapshotError("snapshot-malformed", "a key of the snapshot precedes its digests");
+      if (key.length > STORE_KEY_BYTES_MAX)
+        throw new SnapshotError("snapshot-malformed", "a key of the snapshot is too long for a store");
       if (key === LEVELS_KEY) this.#levels = value;
       if (key === DIGESTS_KEY) {
         this.#digests = value;

@@ -14,6 +14,7 @@ import { sets } from "../../../services/redis/test/module/compare/sets.ts";
 import { strings } from "../../../services/redis/test/module/compare/strings.ts";
 import { zsets } from "../../../services/redis/test/module/compare/zsets.ts";
 import { bytesOf } from "../src/base/byte-string.ts";
+import { sized } from "../src/base/packing.ts";
 import { printReply } from "../src/base/print-reply.ts";
 import { integer } from "../src/base/reply.ts";
 import { Sessions } from "../src/features/replies/sessions.ts";
@@ -507,6 +508,19 @@ describe("digests", () => {
     );
   });
 
+  it("are equal if a census reads a large user during a commit that reaches its limit of reads", () => {
+    const limit = 1024 * 1024;
+    const outcomes = [false, true].map((takesCensus) => {
+      const driver = new Driver({ config: { readBytesPerCommit: limit } });
+      driver.run("USER.RULES", "app", "on", ...Array.from({ length: 150 }, (_, at) => `~${at}:${"x".repeat(40)}`));
+      for (const key of ["a", "b"]) driver.run("SETRANGE", key, String(limit / 2 - 1000), "x");
+      if (takesCensus) driver.paused = () => void driver.machine.census;
+      const replies = driver.commit([["PING"], ["USER.GET", "app"], ["GETRANGE", "a", "0", "0"], ["APPEND", "b", "y"]]);
+      return [replies.map(printReply), driver.machine.digest];
+    });
+    expect(outcomes[1]).toEqual(outcomes[0]);
+  });
+
   it("are equal after a restart and after restoring a snapshot", () => {
     fc.assert(
       fc.property(fc.nat(), fc.nat(11), (seed, at) => {
@@ -619,6 +633,11 @@ describe("a snapshot", () => {
   it("is rejected at once if an entry claims a size of 4 GiB", () => {
     const restoration = createMachine({ store: new MemoryStore() }).beginRestore();
     expect(() => restoration.write(Uint8Array.of(1, 200, 0x80, 0x80, 0x80, 0x80, 0x10))).toThrow(SnapshotError);
+  });
+
+  it("is rejected at once if a key is too long for a store", () => {
+    const restoration = createMachine({ store: new MemoryStore() }).beginRestore();
+    expect(() => restoration.write(bytesOf(sized("z".repeat(2100)) + sized("v")))).toThrow(/too long/);
   });
 
   it("is rejected if a piece is missing, repeated, or from another commit", () => {

@@ -436,7 +436,8 @@ export class Budget {
     const max = this.#config.readBytesPerCommit;
     if (meter.readBytes < 0)
       throw new OverBudget(meter.readBytesGranted < max ? POSTPONED : errors.commandReadBytes.reply(max));
-    (meter.room.records ??= new Map()).set(key, bytes);
+    // Metrics and other readers outside of the log use the idle meter, on one replica only and also during a commit.
+    if (meter !== this.#idle) (meter.room.records ??= new Map()).set(key, bytes);
   }
 
   /** As `read`, unless this commit or query has read the record before: then it is in the cache. */
