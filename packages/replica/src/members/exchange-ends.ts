@@ -2,6 +2,7 @@
 // was removed. Each certificate proves itself, so neither side trusts the other.
 import type { Supervisor } from "@quorate/engine";
 import { z } from "zod";
+import { shortList } from "../base/short-list.ts";
 import { INQUIRY_BYTES_MAX } from "../transport/inquiry.ts";
 import type { Inquire } from "../transport/transport.ts";
 
@@ -14,14 +15,15 @@ export interface EndsMessage {
   readonly ends: readonly string[];
 }
 
+/** Each certificate costs the receiver a sync. */
+const ENDS_MAX = 64;
+
 export const endsMessage: z.ZodType<EndsMessage> = z.object({
   kind: z.literal("ends"),
   epoch: z.int().nonnegative(),
-  ends: z.array(z.string()),
+  ends: shortList(z.string(), ENDS_MAX),
 });
 
-/** Each certificate costs the receiver a sync. */
-const ENDS_MAX = 64;
 /** The rest follows in the next exchange. */
 const REQUESTS_MAX = 8;
 
@@ -45,7 +47,7 @@ export function answerEnds(own: EndHolder, request: EndsMessage): EndsMessage {
 /** Stops at the first certificate that is refused, so that a message costs at most one useless check. */
 function take(own: EndHolder, { ends }: EndsMessage): boolean {
   const before = own.epoch;
-  for (const end of ends.slice(0, ENDS_MAX)) if (!own.takeEnd(Uint8Array.from(Buffer.from(end, "base64")))) break;
+  for (const end of ends) if (!own.takeEnd(Uint8Array.from(Buffer.from(end, "base64")))) break;
   return own.epoch !== before;
 }
 

@@ -46,7 +46,7 @@ const requestSchema = z.object({
   action: z.enum(ACTIONS),
   filter: z
     .object({
-      ids: z.array(z.int()),
+      ids: z.custom<number[]>((ids) => Array.isArray(ids) && ids.every(Number.isSafeInteger)),
       address: z.string(),
       localAddress: z.string(),
       user: z.string(),

@@ -58,9 +58,13 @@ interface Report {
   readonly counts: [kind: SubscriptionKind, name: ByteString, count: number][];
 }
 
+const countSchema = z.tuple([z.enum(KINDS), z.string().regex(/^[^\u0100-\uffff]*$/), z.uint32()]);
 const reportSchema = z.object({
   isFirst: z.boolean(),
-  counts: z.array(z.tuple([z.enum(KINDS), z.string().regex(/^[^\u0100-\uffff]*$/), z.uint32()])),
+  // It stops at the first invalid item. A list of Zod reports each one, which takes long.
+  counts: z.custom<Report["counts"]>(
+    (counts) => Array.isArray(counts) && counts.every((count) => countSchema.safeParse(count).success),
+  ),
 });
 
 interface Topic {
