@@ -22,7 +22,7 @@ export const U48_MAX: number = U24 * U24 - 1;
 
 /** Little-endian base 128, for numbers from 0 to 2^53 - 1. */
 export function varint(value: number): ByteString {
-  // This error undoes one command. A record that cannot be read would stop each replica.
+  // The kernel undoes a command that throws. A record with a negative number would stop each replica that reads it.
   if (value < 0) throw new RangeError(`a record cannot store the number ${value}`);
   if (value < 0x80) return String.fromCharCode(value);
   if (value < 0x4000) return String.fromCharCode((value & 0x7f) | 0x80, value >>> 7);

@@ -82,7 +82,7 @@ interface State {
   compacted: number;
   /** The events below it may be gone. It follows `compacted` after a delay. */
   floor: number;
-  /** The events below it are gone. It follows the floor. A scan from the first revision would pass all unflushed deletions. */
+  /** Compaction has removed the events below this revision. It continues here, so that it passes no unflushed deletions. */
   oldest: number;
   keyCount: number;
   /** The number of revisions that the store keeps without a request for compaction; 0: all. */

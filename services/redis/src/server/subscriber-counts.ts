@@ -61,7 +61,7 @@ interface Report {
 const countSchema = z.tuple([z.enum(KINDS), z.string().regex(/^[^\u0100-\uffff]*$/), z.uint32()]);
 const reportSchema = z.object({
   isFirst: z.boolean(),
-  // It stops at the first invalid item. A list of Zod reports each one, which takes long.
+  // This check stops at the first invalid item. `z.array` reports each one, which takes long.
   counts: z.custom<Report["counts"]>(
     (counts) => Array.isArray(counts) && counts.every((count) => countSchema.safeParse(count).success),
   ),

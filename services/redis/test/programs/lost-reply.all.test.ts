@@ -1,5 +1,5 @@
-// Which programs send a command again by themselves when its answer was lost, and with which options they do not: that
-// decides who may apply a command twice. docs/reference/redis.md tells it, and is held against what happens here.
+// Finds the programs that repeat a command after a lost reply, and the options that prevent the repetition. Such a program can
+// apply a command twice. The test compares the results with docs/reference/redis.md.
 
 import { readFileSync } from "node:fs";
 import { byteString } from "@quorate/machine";

@@ -154,7 +154,7 @@ export class Supervisor {
     try {
       while (!isStopRequested && this.#failure === undefined && this.#children.length > 0) {
         const starting = this.#starting;
-        // The text suggests commands for single replicas, so it waits for each replica that has not failed.
+        // `show` prints commands for single replicas, so the supervisor waits for each replica that has not failed.
         const mustWait = !isOverdue && starting.some(({ isFirstStart }) => isFirstStart);
         if (!this.#isUp && !mustWait && starting.length * 2 < this.#children.length) {
           this.#isUp = true;
