@@ -13,6 +13,8 @@ import { Wire } from "./wire.ts";
 
 /** Limit for a request, and for an answer. */
 export const INQUIRY_BYTES_MAX: number = 256 * 1024;
+/** Against the rate, a request counts once more for each so many bytes, because parsing them takes time. */
+export const INQUIRY_UNIT_BYTES: number = 16 * 1024;
 /** Limit for the answer of a replica that has proved the join secret. The largest genesis fits. */
 const SECRET_ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -108,17 +110,17 @@ export class InquiryRate {
     this.#max = max;
   }
 
-  allows(host: string): boolean {
+  allows(host: string, units = 1): boolean {
     const now = performance.now();
     if (now - this.#since >= 1_000) {
       this.#since = now;
       this.#total = 0;
       this.#counts.clear();
     }
-    const count = this.#counts.get(host) ?? 0;
-    if (count >= this.#max || this.#total >= 5 * this.#max) return false;
-    this.#counts.set(host, count + 1);
-    this.#total += 1;
+    const count = (this.#counts.get(host) ?? 0) + units;
+    if (count > this.#max || this.#total + units > 5 * this.#max) return false;
+    this.#counts.set(host, count);
+    this.#total += units;
     return true;
   }
 }

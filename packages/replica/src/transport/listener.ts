@@ -12,7 +12,7 @@ import {
   HELLO_BYTES_MAX,
   type Hello,
 } from "./hello.ts";
-import { decodeJson, encodeJson, INQUIRY_BYTES_MAX, InquiryRate } from "./inquiry.ts";
+import { decodeJson, encodeJson, INQUIRY_BYTES_MAX, INQUIRY_UNIT_BYTES, InquiryRate } from "./inquiry.ts";
 import type { SecretServer } from "./join-secret.ts";
 import { keyOfPeer, type TlsIdentity } from "./tls-identity.ts";
 import type { PeerHost, TlsPeer } from "./tls-peer.ts";
@@ -208,6 +208,10 @@ class PendingConnection {
       : encodeInquiryHello(cluster.genesisHash);
     wire.frameBytesMax = INQUIRY_BYTES_MAX;
     wire.owner.frame = (request) => {
+      if (!this.#rate.allows(this.host, Math.floor(request.length / INQUIRY_UNIT_BYTES))) {
+        this.#refuse("busy", "too many bytes of inquiries in this second");
+        return;
+      }
       wire.pause();
       answer(decodeJson(request)).then(
         (result) => {

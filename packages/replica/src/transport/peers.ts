@@ -1,7 +1,8 @@
 // Requests between the servers of two members, about state that is not replicated: clients and their subscriptions.
 //
 // The requests share the links with consensus. A replica has one unanswered request for each member, and answers one request of
-// each member in a turn of the event loop. So requests cannot fill a link or stop a replica, even those of a Byzantine member.
+// each member in a turn of the event loop. After a long request, the member's next one waits. So requests cannot fill a link or
+// stop a replica, even those of a Byzantine member.
 import type { MemberNumber } from "@quorate/core";
 import { PEER_BYTES_MAX, type PeerServer, type Peers } from "@quorate/server";
 import { decodeJson } from "./inquiry.ts";
@@ -13,6 +14,10 @@ export const PEER_ANSWER = 65;
 
 /** A member is slow while its answer is missing for longer than this. */
 const SLOW_MS = 1000;
+/** The next request of a member waits so many times as long as its last one took. */
+const PAUSE_FACTOR = 9;
+/** A request also seems long if the process was stopped meanwhile. */
+const PAUSE_MS_MAX = SLOW_MS / 2;
 
 interface Request {
   readonly body: unknown;
@@ -130,7 +135,9 @@ class Peer {
   #requests: Request[] = [];
   #isSlow = false;
   #timer: NodeJS.Timeout | undefined;
-  #answering: NodeJS.Immediate | undefined;
+  /** Set while a request of the member waits for its answer. */
+  #cancelAnswer: (() => void) | undefined;
+  #pausedUntil = 0;
 
   constructor(send: Send, answer: (request: unknown) => unknown) {
     this.#send = send;
@@ -143,9 +150,12 @@ class Peer {
   }
 
   receiveRequest(frame: Uint8Array): void {
-    this.#answering ??= setImmediate(() => {
-      this.#answering = undefined;
+    this.#cancelAnswer ??= later(this.#pausedUntil - performance.now(), () => {
+      this.#cancelAnswer = undefined;
+      const startedAt = performance.now();
       this.#send(PEER_ANSWER, this.#answer(bodyOf(frame)));
+      const now = performance.now();
+      this.#pausedUntil = now + Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * (now - startedAt));
     });
   }
 
@@ -158,7 +168,7 @@ class Peer {
 
   close(): void {
     clearTimeout(this.#timer);
-    clearImmediate(this.#answering);
+    this.#cancelAnswer?.();
     for (const { resolve } of this.#requests) resolve(undefined);
   }
 
@@ -170,6 +180,16 @@ class Peer {
       this.#requests = this.#requests.filter(({ waitsIfSlow }, at) => waitsIfSlow || at === 0);
     }, SLOW_MS).unref();
   }
+}
+
+/** Runs the task in a later turn of the event loop. Returns a function that cancels it. */
+function later(ms: number, task: () => void): () => void {
+  if (ms >= 1) {
+    const timer = setTimeout(task, ms);
+    return () => clearTimeout(timer);
+  }
+  const immediate = setImmediate(task);
+  return () => clearImmediate(immediate);
 }
 
 function bodyOf(frame: Uint8Array): unknown {

@@ -1,7 +1,7 @@
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { makeKeyPair } from "../../src/crypto/keys.ts";
-import { INQUIRY_BYTES_MAX, InquiryRate, inquire } from "../../src/transport/inquiry.ts";
+import { INQUIRY_BYTES_MAX, INQUIRY_UNIT_BYTES, InquiryRate, inquire } from "../../src/transport/inquiry.ts";
 import { TlsIdentity } from "../../src/transport/tls-identity.ts";
 import type { TransportTuning } from "../../src/transport/tuning.ts";
 import { TlsCluster } from "./tls-cluster.ts";
@@ -47,6 +47,12 @@ it("inquiries without an answer count as pending connections, and end at their d
 it("an inquiry above the rate is refused", async () => {
   const { ask, requests } = await setUp({ inquiriesMax: 0 });
   await expect(ask(1)).rejects.toThrow(/busy/);
+  expect(requests).toEqual([]);
+});
+
+it("a large inquiry counts several times against the rate", async () => {
+  const { ask, requests } = await setUp({ inquiriesMax: 2 });
+  await expect(ask("x".repeat(3 * INQUIRY_UNIT_BYTES))).rejects.toThrow(/busy/);
   expect(requests).toEqual([]);
 });
 

@@ -59,6 +59,17 @@ it("a replica answers one request of a flood in a turn, and reads no invalid or 
   expect(sent).toEqual(["1", "", ""]);
 });
 
+it("the next request of a member waits nine times as long as its last one took", async () => {
+  const { peers, receive, sent } = await link();
+  peers.serve("long", { up() {}, down() {}, answer: () => void vi.advanceTimersByTime(10) });
+  receive(PEER_REQUEST, '["long"]');
+  vi.runAllTimers();
+  const answeredAt = performance.now();
+  receive(PEER_REQUEST, '["echo",1]');
+  vi.runAllTimers();
+  expect([sent, performance.now() - answeredAt]).toEqual([["", "1"], 90]);
+});
+
 it("a request reaches only the server of its service, and each server learns of the links", async () => {
   const { events, peers, receive, sent } = await link();
   const links: string[] = [];
