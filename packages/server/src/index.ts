@@ -48,6 +48,7 @@ export {
   printJoinToken,
   tokenKeyOf,
 } from "./join-token.ts";
+export { listOf } from "./list-of.ts";
 export { type Log, SILENT } from "./log.ts";
 export { MemberUrls } from "./member-urls.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";

@@ -7,10 +7,11 @@ import type {
   MembersReport,
   TransferReport,
 } from "@quorate/client/api";
+import { listOf } from "@quorate/server";
 import { z } from "zod";
 
 const whole = z.int().min(0);
-const names = z.array(z.string());
+const names = listOf(z.string());
 const newName = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, {
   error: "a name has 1 to 63 letters, digits, dots, hyphens or underscores, and begins with a letter or digit",
 });
@@ -24,11 +25,11 @@ export const transferReport: z.ZodType<TransferReport> = z.strictObject({
   fetchedBytes: whole,
   bytesPerSecond: whole,
   remainingMs: z.number().min(0).nullable(),
-  sources: z.array(z.strictObject({ name: z.string(), bytes: whole })),
+  sources: listOf(z.strictObject({ name: z.string(), bytes: whole })),
 });
 
 const add = { kind: z.literal("add"), name: newName, stake, spareAfterMs: z.exactOptional(whole.min(1)) };
-const observe = { kind: z.literal("observe"), name: newName, feeders: z.exactOptional(z.array(newName).min(1)) };
+const observe = { kind: z.literal("observe"), name: newName, feeders: z.exactOptional(listOf(newName).min(1)) };
 const replace = { kind: z.literal("replace"), name, successor: z.exactOptional(newName), stake };
 const remove = { kind: z.literal("remove"), name };
 const set = { kind: z.literal("set"), name, stake, address: z.exactOptional(z.string()) };
@@ -65,7 +66,7 @@ const stage = z.strictObject({
   failuresLeft: z.int().min(-1),
 });
 
-const remarks = z.array(
+const remarks = listOf(
   z.strictObject({
     kind: z.enum(["loses-quorum", "lowers-tolerance", "no-quorum", "needs-all", "two-members"]),
     members: names,
@@ -85,7 +86,7 @@ export const memberChanged: z.ZodType<MemberChanged> = z.strictObject({
   plan: memberPlan,
   epoch: whole,
   vote: whole.nullable(),
-  command: z.array(z.string()).optional(),
+  command: listOf(z.string()).optional(),
   invitation: z.strictObject({ name: z.string(), token: z.string(), expiresAt: whole }).nullable(),
 });
 
@@ -94,7 +95,7 @@ export const membersReport: z.ZodType<MembersReport> = z.strictObject({
   epoch: whole,
   fault: z.strictObject({ crash: whole, byzantine: whole }),
   tolerance: stage,
-  members: z.array(
+  members: listOf(
     z.strictObject({
       name: z.string(),
       number: whole,
@@ -106,7 +107,7 @@ export const membersReport: z.ZodType<MembersReport> = z.strictObject({
       url: z.string().nullable(),
     }),
   ),
-  joining: z.array(
+  joining: listOf(
     z.strictObject({
       name: z.string(),
       role: z.enum(["invited", "learner"]),
@@ -119,6 +120,6 @@ export const membersReport: z.ZodType<MembersReport> = z.strictObject({
       expiresAt: z.number().nullable(),
     }),
   ),
-  observers: z.array(z.strictObject({ name: z.string(), feeders: names, up: z.boolean(), address: z.string() })),
+  observers: listOf(z.strictObject({ name: z.string(), feeders: names, up: z.boolean(), address: z.string() })),
   nextLocalName: z.string().nullable(),
 });

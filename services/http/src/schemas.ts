@@ -26,6 +26,7 @@ import type {
   SocketResponse,
   StatusReport,
 } from "@quorate/client/api";
+import { listOf } from "@quorate/server";
 import { z } from "zod";
 import {
   memberChange,
@@ -44,16 +45,16 @@ export const jsonReply: z.ZodType<JsonReply> = z
     z.number(),
     z.boolean(),
     z.null(),
-    z.array(z.lazy(() => jsonReply)),
+    listOf(z.lazy(() => jsonReply)),
     bytes,
     z.strictObject({ integer: z.string() }),
     z.strictObject({ double: z.string() }),
-    z.strictObject({ map: z.array(z.tuple([z.lazy(() => jsonReply), z.lazy(() => jsonReply)])) }),
+    z.strictObject({ map: listOf(z.tuple([z.lazy(() => jsonReply), z.lazy(() => jsonReply)])) }),
     z.strictObject({ error: z.string() }),
   ])
   .describe("A reply. A value that JSON cannot represent exactly is an object with one field, which names its type.");
 
-const words = z.array(jsonWord).min(1);
+const words = listOf(jsonWord).min(1);
 
 const numbering = {
   session: z.exactOptional(z.string().min(1)),
@@ -73,7 +74,7 @@ const commandFields = {
 export const commandRequest: z.ZodType<CommandRequest> = z.strictObject(commandFields);
 
 export const commandsRequest: z.ZodType<CommandsRequest> = z.strictObject({
-  commands: z.array(commandRequest).min(1),
+  commands: listOf(commandRequest).min(1),
 });
 
 /** The body of `/v1/commands`: one command or several. */
@@ -93,7 +94,7 @@ export const answer: z.ZodType<Answer> = z.discriminatedUnion("outcome", [commit
 
 export const committedAnswer: z.ZodType<Extract<Answer, { outcome: "committed" }>> = committed;
 
-export const commandsResponse: z.ZodType<CommandsResponse> = z.strictObject({ answers: z.array(answer) });
+export const commandsResponse: z.ZodType<CommandsResponse> = z.strictObject({ answers: listOf(answer) });
 
 export const problemSchema: z.ZodType<Problem> = z.strictObject({
   type: z.string(),
@@ -181,11 +182,11 @@ export interface TxnRequest {
   readonly withinMs?: number;
 }
 
-const branch = z.exactOptional(z.array(words));
+const branch = z.exactOptional(listOf(words));
 
 export const txnRequest: z.ZodType<TxnRequest> = z.strictObject({
   compare: z.exactOptional(
-    z.array(
+    listOf(
       z.discriminatedUnion("kind", [
         z.strictObject({ kind: z.literal("value"), key: jsonWord, is: operator, value: jsonWord }),
         z.strictObject({ kind: z.literal("revision"), key: jsonWord, is: operator, revision: whole }),
@@ -211,7 +212,7 @@ export interface TxnResponse {
 export const txnResponse: z.ZodType<TxnResponse> = z.strictObject({
   outcome: z.literal("committed"),
   held: z.boolean(),
-  replies: z.array(jsonReply),
+  replies: listOf(jsonReply),
   index,
 });
 
@@ -247,7 +248,7 @@ const change = z.strictObject({
 });
 
 const streamEvent = z.discriminatedUnion("kind", [
-  z.strictObject({ kind: z.literal("changes"), changes: z.array(change), next: whole }),
+  z.strictObject({ kind: z.literal("changes"), changes: listOf(change), next: whole }),
   z.strictObject({ kind: z.literal("progress"), next: whole }),
 ]);
 const streamEnd = z.strictObject({
@@ -331,8 +332,8 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
     current: whole,
     possible: whole,
     build: whole,
-    members: z.array(z.object({ name: z.string(), level: whole })),
-    observers: z.array(z.object({ name: z.string(), level: whole })),
+    members: listOf(z.object({ name: z.string(), level: whole })),
+    observers: listOf(z.object({ name: z.string(), level: whole })),
   }),
   epoch: whole,
   role: z.enum(["member", "learner", "spare", "observer", "leaving", "retired"]),
@@ -350,37 +351,37 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
     logBytes: whole,
     flushedIndex: whole,
     pressure: z.enum(["none", "soft", "hard"]),
-    encryption: z.strictObject({ key: z.string(), remaining: z.array(z.string()) }).optional(),
+    encryption: z.strictObject({ key: z.string(), remaining: listOf(z.string()) }).optional(),
   }),
-  servers: z.array(z.strictObject({ name: z.string(), address: z.string(), connections: whole })),
-  members: z.array(member),
-  learners: z.array(peer),
-  spares: z.array(peer),
-  observers: z.array(peer),
-  feeders: z.array(peer),
+  servers: listOf(z.strictObject({ name: z.string(), address: z.string(), connections: whole })),
+  members: listOf(member),
+  learners: listOf(peer),
+  spares: listOf(peer),
+  observers: listOf(peer),
+  feeders: listOf(peer),
   ageMs: whole.nullable(),
-  leaving: z.array(peer),
+  leaving: listOf(peer),
 });
 
 export const explainReport: z.ZodType<ExplainReport> = z.strictObject({
   healthy: z.boolean(),
   summary: z.string(),
-  findings: z.array(
+  findings: listOf(
     z.strictObject({
       kind: z.string() as z.ZodType<FindingKind>,
       severity: z.enum(["critical", "warning", "note"]),
       what: z.string(),
       rule: z.exactOptional(z.string()),
-      members: z.exactOptional(z.array(z.string())),
+      members: z.exactOptional(listOf(z.string())),
       forMs: z.exactOptional(z.number()),
       amount: z.exactOptional(z.number()),
       todo: z.string(),
     }),
   ),
-  waiting: z.array(z.strictObject({ round: whole, because: z.array(z.string()) })),
+  waiting: listOf(z.strictObject({ round: whole, because: listOf(z.string()) })),
 });
 
-const column = z.array(z.number().nullable());
+const column = listOf(z.number().nullable());
 
 const clusterEvent: z.ZodType<ClusterEvent> = z.union([
   z.strictObject({ time: whole, kind: z.enum(["started", "quorum-lost", "quorum-regained"]) }),
@@ -389,8 +390,8 @@ const clusterEvent: z.ZodType<ClusterEvent> = z.union([
     time: whole,
     kind: z.literal("epoch"),
     epoch: whole,
-    added: z.array(z.string()),
-    removed: z.array(z.string()),
+    added: listOf(z.string()),
+    removed: listOf(z.string()),
   }),
   z.strictObject({ time: whole, kind: z.literal("level"), level: whole }),
 ]);
@@ -399,7 +400,7 @@ const figuresReport: z.ZodType<FiguresReport> = z.strictObject({
   member: z.string(),
   version: z.exactOptional(z.string()),
   freeBytes: z.exactOptional(z.number()),
-  events: z.exactOptional(z.array(clusterEvent)),
+  events: z.exactOptional(listOf(clusterEvent)),
   ready: z.boolean(),
   mode: z.enum(MODES),
   appliedIndex: whole,
@@ -424,21 +425,19 @@ const figuresReport: z.ZodType<FiguresReport> = z.strictObject({
 });
 
 const clusterReport: z.ZodType<ClusterReport> = z.strictObject({
-  replicas: z.array(
+  replicas: listOf(
     z.strictObject({ name: z.string(), figures: figuresReport.nullable(), problem: z.string().nullable() }),
   ),
-  conditions: z
-    .array(
-      z.strictObject({
-        name: z.string(),
-        isRunning: z.boolean(),
-        isFrozen: z.boolean(),
-        isCut: z.boolean(),
-        isSlow: z.boolean(),
-        isEquivocating: z.boolean(),
-      }),
-    )
-    .nullable(),
+  conditions: listOf(
+    z.strictObject({
+      name: z.string(),
+      isRunning: z.boolean(),
+      isFrozen: z.boolean(),
+      isCut: z.boolean(),
+      isSlow: z.boolean(),
+      isEquivocating: z.boolean(),
+    }),
+  ).nullable(),
 });
 
 export const faultRequest: z.ZodType<FaultRequest> = z.strictObject({
@@ -447,28 +446,28 @@ export const faultRequest: z.ZodType<FaultRequest> = z.strictObject({
 });
 
 const graphReport: z.ZodType<GraphReport> = z.strictObject({
-  rounds: z.array(
+  rounds: listOf(
     z.strictObject({
       round: whole,
-      blocks: z.array(
+      blocks: listOf(
         z
           .strictObject({
             author: whole,
             round: whole,
             commands: whole,
-            parents: z.array(whole),
+            parents: listOf(whole),
             votes: whole,
             isOrdered: z.boolean(),
           })
           .nullable(),
       ),
-      slots: z.array(z.enum(["direct", "indirect", "empty", "skipped", "open"]).nullable()),
+      slots: listOf(z.enum(["direct", "indirect", "empty", "skipped", "open"]).nullable()),
     }),
   ),
 });
 
 const clientsReport: z.ZodType<ClientsReport> = z.strictObject({
-  clients: z.array(
+  clients: listOf(
     z.strictObject({
       id: whole,
       address: z.string(),
@@ -479,21 +478,19 @@ const clientsReport: z.ZodType<ClientsReport> = z.strictObject({
       lastCommand: z.string(),
     }),
   ),
-  watches: z
-    .array(
-      z.strictObject({
-        client: whole,
-        user: z.string().nullable(),
-        key: z.string(),
-        end: z.string().nullable(),
-        lagRevisions: whole,
-      }),
-    )
-    .exactOptional(),
-  slow: z.array(z.strictObject({ at: whole, tookMs: z.number(), address: z.string(), command: z.string() })),
+  watches: listOf(
+    z.strictObject({
+      client: whole,
+      user: z.string().nullable(),
+      key: z.string(),
+      end: z.string().nullable(),
+      lagRevisions: whole,
+    }),
+  ).exactOptional(),
+  slow: listOf(z.strictObject({ at: whole, tookMs: z.number(), address: z.string(), command: z.string() })),
 });
 
-const commandSummaries = z.array(
+const commandSummaries = listOf(
   z.strictObject({ name: z.string(), syntax: z.string(), summary: z.string(), isWrite: z.boolean() }),
 );
 
@@ -566,7 +563,7 @@ export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   CommandsResponse: commandsResponse,
   EndsReport: z.strictObject({
     epoch: z.int().min(0),
-    ends: z.array(z.base64()),
+    ends: listOf(z.base64()),
     genesis: z.string(),
     logTime: z.int().min(0),
   }) satisfies z.ZodType<EndsReport>,

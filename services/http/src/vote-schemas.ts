@@ -1,9 +1,10 @@
 // The JSON of `/v1/votes`.
 import type { JsonWord, VoteState, VoteSummary, VoteThreshold, VoteWith } from "@quorate/client/api";
+import { listOf } from "@quorate/server";
 import { z } from "zod";
 import { jsonWord, whole } from "./word-schemas.ts";
 
-const commands = z.array(z.array(jsonWord).min(1));
+const commands = listOf(listOf(jsonWord).min(1));
 const state: z.ZodType<VoteState> = z.enum(["open", "approved", "failed", "rejected", "expired", "cancelled"]);
 const rule = z.enum(["approve", "agree", "median"]);
 
@@ -74,7 +75,7 @@ export const vote: z.ZodType<VoteWith<JsonWord>> = z.strictObject({
   digest: z.string(),
 });
 
-export const voteList: z.ZodType = z.strictObject({ votes: z.array(z.strictObject(summary)) });
+export const voteList: z.ZodType = z.strictObject({ votes: listOf(z.strictObject(summary)) });
 
 export const voteChanged: z.ZodType = z.strictObject({
   outcome: z.literal("committed"),
@@ -85,7 +86,7 @@ export const voteChanged: z.ZodType = z.strictObject({
 
 export const ballotList: z.ZodType = z.strictObject({
   user: z.string().nullable().describe("The signed-in user."),
-  ballots: z.array(
+  ballots: listOf(
     z.strictObject({ voter: z.string(), weight: whole, value: jsonWord.nullable(), signature: z.string().nullable() }),
   ),
 });

@@ -3,13 +3,13 @@ import { type Cluster, CommandError, checkJoin, type Roster } from "@quorate/mac
 import {
   type Address,
   indeterminateText,
+  listOf,
   type Outcome,
   printAddress,
   type RunningReplica,
   refusalText,
 } from "@quorate/server";
 import { z } from "zod";
-import { shortList } from "../base/short-list.ts";
 import type { JoinAnswer } from "./join.ts";
 
 /** What a joiner needs for its configuration. */
@@ -30,7 +30,7 @@ export interface AdmitOptions {
 
 const request = z.union([
   z.object({ kind: z.literal("describe"), from: z.int().nonnegative() }),
-  z.object({ kind: z.literal("join"), words: shortList(z.string().max(256), 5).refine(({ length }) => length === 5) }),
+  z.object({ kind: z.literal("join"), words: listOf(z.string().max(256)).length(5) }),
 ]);
 
 const JOIN_WITHIN_MS = 4_000;

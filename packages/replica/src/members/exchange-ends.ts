@@ -1,8 +1,8 @@
 // Two replicas without a link exchange the certificates that end epochs. The one that is behind learns the present keys, or that it
 // was removed. Each certificate proves itself, so neither side trusts the other.
 import type { Supervisor } from "@quorate/engine";
+import { listOf } from "@quorate/server";
 import { z } from "zod";
-import { shortList } from "../base/short-list.ts";
 import { INQUIRY_BYTES_MAX } from "../transport/inquiry.ts";
 import type { Inquire } from "../transport/transport.ts";
 
@@ -21,7 +21,7 @@ const ENDS_MAX = 64;
 export const endsMessage: z.ZodType<EndsMessage> = z.object({
   kind: z.literal("ends"),
   epoch: z.int().nonnegative(),
-  ends: shortList(z.string(), ENDS_MAX),
+  ends: listOf(z.string()).max(ENDS_MAX),
 });
 
 /** The rest follows in the next exchange. */

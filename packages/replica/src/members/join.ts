@@ -1,7 +1,7 @@
 // What a new replica asks a member before it starts. `address` is the member's port for peers.
 import type { KeyObject } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
-import { type Address, parseAddress } from "@quorate/server";
+import { type Address, listOf, parseAddress } from "@quorate/server";
 import { z } from "zod";
 import { InquiryError, inquire } from "../transport/inquiry.ts";
 import { TlsIdentity } from "../transport/tls-identity.ts";
@@ -37,7 +37,7 @@ const description = z.object({
   pieces: z.int().max(PIECES_MAX),
   member: z.string(),
   level: z.int(),
-  addresses: z.array(z.tuple([z.string(), z.string()])),
+  addresses: listOf(z.tuple([z.string(), z.string()])),
 });
 const joinAnswer = z.union([z.object({ reply: z.string() }), z.object({ error: z.string() })]);
 

@@ -4,7 +4,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { MemberNumber } from "@quorate/core";
 import { type ByteString, CommandError, utf8 } from "@quorate/machine";
-import { mayHaveClient, PEER_BYTES_MAX } from "@quorate/server";
+import { listOf, mayHaveClient, PEER_BYTES_MAX } from "@quorate/server";
 import { z } from "zod";
 import { describeClient } from "./describe-client.ts";
 import { SERVICE } from "./name.ts";
@@ -46,7 +46,7 @@ const requestSchema = z.object({
   action: z.enum(ACTIONS),
   filter: z
     .object({
-      ids: z.custom<number[]>((ids) => Array.isArray(ids) && ids.every(Number.isSafeInteger)),
+      ids: listOf(z.int()),
       address: z.string(),
       localAddress: z.string(),
       user: z.string(),

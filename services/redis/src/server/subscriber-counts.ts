@@ -15,6 +15,7 @@ import {
   withoutTenant,
 } from "@quorate/machine";
 import type { Peers, RunningReplica } from "@quorate/server";
+import { listOf } from "@quorate/server";
 import { z } from "zod";
 import { SERVICE } from "./name.ts";
 
@@ -58,13 +59,9 @@ interface Report {
   readonly counts: [kind: SubscriptionKind, name: ByteString, count: number][];
 }
 
-const countSchema = z.tuple([z.enum(KINDS), z.string().regex(/^[^\u0100-\uffff]*$/), z.uint32()]);
 const reportSchema = z.object({
   isFirst: z.boolean(),
-  // This check stops at the first invalid item. `z.array` reports each one, which takes long.
-  counts: z.custom<Report["counts"]>(
-    (counts) => Array.isArray(counts) && counts.every((count) => countSchema.safeParse(count).success),
-  ),
+  counts: listOf(z.tuple([z.enum(KINDS), z.string().regex(/^[^\u0100-\uffff]*$/), z.uint32()])),
 });
 
 interface Topic {

@@ -3,10 +3,11 @@ import type { KeyObject } from "node:crypto";
 import type { FoundingReport } from "@quorate/engine";
 import { InquiryError, inquireWithSecret, type JoinSecret } from "@quorate/replica/open";
 import type { Address } from "@quorate/server";
+import { listOf } from "@quorate/server";
 import { z } from "zod";
 
 const hex = z.string().regex(/^[0-9a-f]{64}$/);
-const identity = { name: z.string(), key: hex, founders: z.array(z.string()), restores: z.boolean() };
+const identity = { name: z.string(), key: hex, founders: listOf(z.string()), restores: z.boolean() };
 const report: z.ZodType<FoundingReport> = z.union([
   z.object({ ...identity, phase: z.literal("new") }),
   z.object({ ...identity, phase: z.enum(["proposed", "formed"]), cluster: z.string() }),
