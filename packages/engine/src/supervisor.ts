@@ -140,6 +140,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #state: "new" | "started" | "stopped" = "new";
   /** The records that the start found, until a runtime takes them. */
   #records: readonly LogRecord[] = [];
+  /** The last epoch in which this replica has taken part with its present log. */
+  #lastRunEpoch = -1;
   /** The log has a durable record, or its sync is under way. */
   #log: "empty" | "syncing" | "used" = "empty";
   /** The state is proven under the rule of the epoch of this round. */
@@ -184,8 +186,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       follower: () => this.#follower,
       setClock: (time, aheadMs) => void (this.#clock = { offset: time - loop.wall(), aheadMs }),
     }));
-    const isBarred = (peer: MemberNumber): boolean =>
-      peers.isFormerMember(peer) && (this.role !== "member" || peers.hasHonestRunner);
+    const isBarred = (peer: MemberNumber): boolean => peers.isFormerMember(peer) && !this.#needsFormerMembers;
     const members = () => peers.sourcesAfter(history.index).filter((peer) => !isBarred(peer));
     this.#follower = new Follower({
       ...common,
@@ -302,6 +303,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#records = [...records];
     if (this.#records.length > 0) this.#log = "used";
     this.#provenRound = provenRoundOf(this.#records);
+    if (recordsOf(this.epoch, this.#records).length > 0) this.#lastRunEpoch = this.epoch.epoch;
     this.#state = "started";
     this.#stateReceiver.start(this.#ports.loop.now());
     this.#findPlace();
@@ -539,6 +541,16 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (!this.#peers.mayFollow(to) || !this.#maySupply || (until > 0 && request.index >= until))
       this.#peers.send(to, { kind: NO_OFFER, id: request.id, isGone: true, ageMs: AGE_MS_MAX });
     else this.#source.requested(to, until > 0 ? { ...request, until } : request, now);
+  }
+
+  /**
+   * Whether the newest epoch may be unable to begin unless a former member supplies this replica. Such a member's key may be stolen,
+   * and in crash mode its thief can match the End's digest. A member that has lost its state gets it from the other new members.
+   */
+  get #needsFormerMembers(): boolean {
+    const { self } = this.#ends;
+    if (self === undefined || this.#peers.hasHonestRunner) return false;
+    return self.directory === this.#options.directory && this.#lastRunEpoch < this.epoch.epoch;
   }
 
   /** The commit that has removed this observer; otherwise 0. */
@@ -966,6 +978,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const records = recordsOf(epoch, this.#records);
     const { restoredAt } = this.#follower;
     this.#running = running;
+    this.#lastRunEpoch = epoch.epoch;
     // After the loss of a certificate, the log has records of later epochs.
     this.#records = recordsAfter(epoch, this.#records);
     if (this.#log === "empty") log.append(0, BEGUN);

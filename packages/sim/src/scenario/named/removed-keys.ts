@@ -38,18 +38,22 @@ function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Frame) =>
   };
 }
 
-/** The replica reaches only the thief at first, and asks it for the state. */
-function endlessCopy(name: string, victim: MemberNumber, start: TimedFault["fault"]): Scenario {
+/**
+ * The replica reaches only the thief at first. Only a member that has missed the last commit asks it for the state: in crash mode,
+ * the thief can forge a state with the End's digest.
+ */
+function endlessCopy(name: string, victim: MemberNumber, faults: readonly TimedFault[], asks: boolean): Scenario {
   return defineScenario({
     name,
-    about: "a removed member sends a state that never ends: its receiver changes to a present member",
+    about:
+      "a removed member sends a state that never ends: its receiver does not ask it, or changes to a present member",
     stakes: equalStakes(4),
     spares: 1,
     tuning: { chunkBytes: 64 },
     faults: [
       REMOVAL,
       { at: 400, fault: { verb: "partition", groups: [[victim], [B, C, D].filter((other) => other !== victim)] } },
-      { at: 400, fault: start },
+      ...faults,
     ],
     chaosMs: [1_000, 1_000],
     calmMs: 500,
@@ -66,9 +70,8 @@ function endlessCopy(name: string, victim: MemberNumber, start: TimedFault["faul
         send(victim, { kind: POSITION, epoch: 1, isRunning: false });
       });
     },
-    // A learner does not ask a removed member.
     check: ({ notes }) =>
-      expectThat(notes.has("pages") === (victim === D), "no-progress", "the wrong replica has asked the thief"),
+      expectThat(notes.has("pages") === asks, asks ? "no-progress" : "safety", "the wrong replica has asked the thief"),
   });
 }
 
@@ -96,7 +99,26 @@ const commitsAfterRemoval = defineScenario({
 });
 
 export const REMOVED_KEYS: readonly Scenario[] = [
-  endlessCopy("endless-state-for-learner", E, { verb: "change", change: "add", member: 0 }),
-  endlessCopy("endless-state-for-member", D, { verb: "wipe", member: D, restartMs: 10 }),
+  endlessCopy(
+    "endless-state-for-learner",
+    E,
+    [{ at: 400, fault: { verb: "change", change: "add", member: 0 } }],
+    false,
+  ),
+  endlessCopy(
+    "endless-state-for-rebuilt-member",
+    D,
+    [{ at: 400, fault: { verb: "wipe", member: D, restartMs: 10 } }],
+    false,
+  ),
+  endlessCopy(
+    "endless-state-for-late-member",
+    D,
+    [
+      { at: 80, fault: { verb: "crash", member: D, power: false } },
+      { at: 410, fault: { verb: "restart", member: D } },
+    ],
+    true,
+  ),
   commitsAfterRemoval,
 ];
