@@ -100,3 +100,17 @@ export function databaseOf(name: ByteString | undefined): number {
   const database = name.charCodeAt(1);
   return database > 0 && database < DATABASES ? database : tenantOfName(name);
 }
+
+/** Precedes a key of database 0 that begins like the prefix of another database, or like this one. */
+const ESCAPE = `\0${String.fromCharCode(DATABASES)}`;
+
+/** The name of a key where the keys of several databases meet. */
+export function nameOfKey(database: number, key: ByteString): ByteString {
+  if (database !== 0) return databasePrefix(database) + key;
+  const needsEscape = key.charCodeAt(0) === 0 && key.charCodeAt(1) > 0 && key.charCodeAt(1) <= DATABASES;
+  return needsEscape ? ESCAPE + key : key;
+}
+
+export function keyOfName(name: ByteString): ByteString {
+  return name.slice(name.startsWith(ESCAPE) ? ESCAPE.length : databasePrefix(databaseOf(name)).length);
+}

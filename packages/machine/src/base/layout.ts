@@ -101,8 +101,8 @@ export function memberOf(treeKey: ByteString): ByteString {
 }
 
 /**
- * A 48-bit hash that distributes keys and members evenly. It is not collision-resistant: colliding keys make one step
- * of SCAN longer and have no other effect.
+ * A 48-bit hash that distributes keys and members evenly. It is not collision-resistant: a client can give any number
+ * of keys one hash, and one step of SCAN then returns them all.
  */
 function hash48(text: ByteString): ByteString {
   let left = 0x9e3779b9 ^ text.length;

@@ -8,6 +8,7 @@ import type { Meta } from "../accounts/meta.ts";
 import { BYTES_TOLERANCE, type Tenants } from "../accounts/tenants.ts";
 import { ByteMap } from "../base/byte-map.ts";
 import type { ByteString } from "../base/byte-string.ts";
+import { u48 } from "../base/packing.ts";
 import type { Random } from "../base/random.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyEntry } from "./headers.ts";
@@ -136,8 +137,8 @@ function sampleKeys({ keys, meta, projections }: EvictionParts, random: Random):
   const places = Math.min(PLACES_MAX, Math.ceil(excessKeys / (SAMPLE * REMOVED_SHARE)));
   const sample = new ByteMap<KeyEntry>();
   for (let place = 0; place < places; place++) {
-    const after = keys.scan(random.below(POSITIONS), SAMPLE).keys;
-    const fromStart = after.length < SAMPLE ? keys.scan(0, SAMPLE - after.length).keys : [];
+    const after = keys.walk(u48(random.below(POSITIONS)), SAMPLE).keys;
+    const fromStart = after.length < SAMPLE ? keys.walk("", SAMPLE - after.length).keys : [];
     for (const [key, entry] of [...after, ...fromStart]) sample.set(key, entry);
   }
   // The entries of an output are no data, so their removal would make no room.

@@ -16,7 +16,7 @@ import { NO_USER } from "../accounts/usage.ts";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { Interruption } from "../base/command-error.ts";
-import { databasePrefix, isReserved, isTenant, tenantOf } from "../base/database-names.ts";
+import { isReserved, isTenant, nameOfKey, tenantOf } from "../base/database-names.ts";
 import { wrongType } from "../base/errors.ts";
 import type { KeyType } from "../base/key-types.ts";
 import {
@@ -107,6 +107,13 @@ const BYTES_PER_FIELD = 16 * 1024;
 
 /** The latest expiry that records can store, in the year 10889. */
 export const EXPIRE_AT_MAX: Millis = U48_MAX;
+
+export interface KeyPage<Position> {
+  readonly keys: readonly [ByteString, KeyEntry][];
+  readonly next: Position;
+}
+
+const PAGE_KEYS_MAX = 1024;
 
 export class Keyspace {
   readonly #batch: Batch;
@@ -370,7 +377,7 @@ export class Keyspace {
 
   /** In the change log. */
   #nameOf(key: ByteString): ByteString {
-    return databasePrefix(this.#meta.database) + key;
+    return nameOfKey(this.#meta.database, key);
   }
 
   #count(type: KeyType, by: 1 | -1): void {
@@ -441,32 +448,40 @@ export class Keyspace {
   }
 
   /**
-   * Reads at least `count` keys, if there are as many, from a position on. Returns those that have not expired, and the
-   * position of the next key. A position is the first six bytes of a key's hash as a number. All keys with the same
-   * position are returned together.
+   * Reads at most `count` keys in the order of `memberKey`, from a position on. Returns those that have not expired, and the positions
+   * of the last key and of the next one; undefined at the end. The first position is empty.
    */
-  scan(position: number, count: number): { readonly keys: readonly [ByteString, KeyEntry][]; readonly next: number } {
+  walk(from: ByteString, count: number): KeyPage<ByteString | undefined> & { readonly last: ByteString | undefined } {
     runSteps(this.#headers.record());
     const prefix = keyspacePrefix(this.#meta.keyspace);
-    const to = keyspacePrefix(this.#meta.keyspace + 1);
+    const page = this.#batch.range({
+      from: prefix + from,
+      to: keyspacePrefix(this.#meta.keyspace + 1),
+      limit: count + 1,
+    });
     const keys: [ByteString, KeyEntry][] = [];
-    let from = prefix + u48(position);
-    let seen = 0;
-    let last = -1;
-    for (;;) {
-      const limit = Math.max(16, Math.min(count + 1 - seen, 1024));
-      const page = this.#batch.range({ from, to, limit });
-      for (const [storeKey, record] of page) {
-        const at = readU48(storeKey, 7);
-        if (seen >= count && at !== last) return { keys, next: at };
-        seen++;
-        last = at;
-        const key = storeKey.slice(HEADER_KEY_PREFIX_BYTES);
-        const entry = this.#live(key, unpackHeader(record), false);
-        if (entry !== undefined) keys.push([key, entry]);
-      }
-      if (page.length < limit) return { keys, next: 0 };
-      from = `${page.at(-1)![0]}\0`;
+    for (const [storeKey, record] of page.slice(0, count)) {
+      const key = storeKey.slice(HEADER_KEY_PREFIX_BYTES);
+      const entry = this.#live(key, unpackHeader(record), false);
+      if (entry !== undefined) keys.push([key, entry]);
+    }
+    const positionAt = (at: number) => page[at]?.[0].slice(prefix.length);
+    return { keys, last: positionAt(count - 1), next: positionAt(count) };
+  }
+
+  /**
+   * As `walk`, with the cursors of SCAN; 0 is the first and the last. A cursor is a hash, so all keys of one hash come together. A
+   * client can make any number of those, so work that others depend on must use `walk`.
+   */
+  scan(cursor: number, count: number): KeyPage<number> {
+    const keys: [ByteString, KeyEntry][] = [];
+    for (let [from, left] = [u48(cursor), count]; ; ) {
+      const size = Math.min(Math.max(1, left), PAGE_KEYS_MAX);
+      const page = this.walk(from, size);
+      keys.push(...page.keys);
+      if (page.next === undefined) return { keys, next: 0 };
+      [from, left] = [page.next, left - size];
+      if (left <= 0 && readU48(from, 0) !== readU48(page.last!, 0)) return { keys, next: readU48(from, 0) };
     }
   }
 

@@ -14,7 +14,6 @@ import {
   memberKey,
   type Note,
   type Projection,
-  readU48,
   u48,
 } from "@quorate/machine";
 import { Stream } from "../commands/stream.ts";
@@ -186,14 +185,13 @@ function copyKeys(context: CommandContext, journal: Projection, stepsMax: number
     updateFeed(context, journal, { copy });
     return steps;
   };
-  for (let cursor = readU48(start.next, 0), isFirst = true; ; isFirst = false) {
-    const page = context.keys.scan(cursor, SCANNED_KEYS);
+  for (let position = start.next, isFirst = true; ; isFirst = false) {
+    const page = context.keys.walk(position, SCANNED_KEYS);
     // The first page is free, so that each turn advances.
     if (!isFirst) steps += KEY_STEPS * SCANNED_KEYS;
     for (const [key, entry] of page.keys) {
       const next = memberKey(key);
-      if (next < start.next || !key.startsWith(journal.prefixes[0]!) || isBookkeeping(key) || !isRecorded(entry))
-        continue;
+      if (!key.startsWith(journal.prefixes[0]!) || isBookkeeping(key) || !isRecorded(entry)) continue;
       const from = next === start.next ? start.part : undefined;
       if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || fullness(context, journal, room) >= COPY_SHARE)
         return pause({ next, part: from });
@@ -202,9 +200,9 @@ function copyKeys(context: CommandContext, journal: Projection, stepsMax: number
       steps += writer.steps;
       if (part !== undefined) return pause({ next, part });
     }
-    cursor = page.next;
-    if (cursor === 0) break;
-    if (steps >= stepsMax) return pause({ next: u48(cursor), part: undefined });
+    if (page.next === undefined) break;
+    position = page.next;
+    if (steps >= stepsMax) return pause({ next: position, part: undefined });
   }
   updateFeed(context, journal, { copy: undefined });
   return steps + mark(context, journal, READY);

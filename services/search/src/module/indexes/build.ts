@@ -3,11 +3,12 @@
 import {
   type ByteString,
   type CommandContext,
-  cursorOf,
   type KeyEntry,
   keyBytes,
+  memberKey,
   NO_MEMBER,
   type Projection,
+  u48,
 } from "@quorate/machine";
 import { SearchIndex } from "./search-index.ts";
 
@@ -25,33 +26,33 @@ function scanSlice(
   add: (key: ByteString, entry: KeyEntry) => number | undefined,
 ): number {
   const { prefixes, type } = index.projection;
-  let [cursor, steps] = [index.status.scan - 1, 0];
-  const stopAt = (scan: number): number => {
-    index.status = { ...index.status, scan };
+  let steps = 0;
+  const stopAt = (unscanned: ByteString | undefined): number => {
+    index.status = { ...index.status, unscanned };
     return steps;
   };
-  for (;;) {
-    const page = index.context.keys.scan(cursor, SCANNED_KEYS);
+  for (let [position, isFirst] = [index.status.unscanned!, true]; ; ) {
+    const page = index.context.keys.walk(position, SCANNED_KEYS);
     steps += KEY_STEPS * SCANNED_KEYS;
     for (const [key, entry] of page.keys) {
       if (entry.type !== type || !prefixes.some((prefix) => key.startsWith(prefix))) continue;
-      // Keys can have the same cursor, and each slice must advance.
-      const used = steps >= stepsMax && cursorOf(key) > cursor ? undefined : add(key, entry);
-      if (used === undefined) return stopAt(cursorOf(key) + 1);
-      [cursor, steps] = [cursorOf(key), steps + used];
+      // Each slice must advance.
+      const used = steps >= stepsMax && !isFirst ? undefined : add(key, entry);
+      if (used === undefined) return stopAt(memberKey(key));
+      [steps, isFirst] = [steps + used, false];
     }
-    cursor = page.next;
-    if (cursor === 0 || steps >= stepsMax) return stopAt(cursor === 0 ? 0 : cursor + 1);
+    if (page.next === undefined || steps >= stepsMax) return stopAt(page.next);
+    position = page.next;
   }
 }
 
 /** The command adds the first keys itself, so the next command finds all keys of a small database. */
 export function beginBuild({ author, budget, projections }: CommandContext, index: SearchIndex): void {
-  index.status = { ...index.status, scan: 1, builder: author + 1 };
+  index.status = { ...index.status, unscanned: u48(0), builder: author + 1 };
   scanSlice(index, Math.min(projections.stepsPerCommit, budget.steps) / 4, (key, entry) =>
     keyBytes(key, entry) > SMALL_KEY_BYTES ? undefined : index.update(key, entry),
   );
-  if (index.status.scan !== 0) projections.schedule(index.projection);
+  if (index.status.unscanned !== undefined) projections.schedule(index.projection);
 }
 
 /** The tenant pays for new entries, and the member of the command pays for a scan. A scan pauses at `maxmemory` and at the quota of bytes. */
@@ -59,9 +60,9 @@ export function continueWork(context: CommandContext, projection: Projection, st
   const { allowances, keys, meta, projections, tenants } = context;
   const index = new SearchIndex(context, projection);
   const purged = index.purge();
-  const [stale, { builder, scan }] = [index.staleKey, index.status];
+  const [stale, { builder, unscanned }] = [index.staleKey, index.status];
   if (purged > 0) projections.schedule(projection);
-  if (purged > 0 || (stale === undefined && scan === 0)) return purged;
+  if (purged > 0 || (stale === undefined && unscanned === undefined)) return purged;
   const [payer, tenant] = [stale === undefined ? builder - 1 : NO_MEMBER, tenants.at(meta.database)];
   const isOverQuota = tenant !== undefined && tenant.bytes > 0 && tenants.usageOf(meta.database).bytes > tenant.bytes;
   // The commands of a member come first. Timers have no such claim to the shared allowance.

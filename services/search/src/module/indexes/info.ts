@@ -1,5 +1,5 @@
 // The reply of FT.INFO. It has the fields of Redis that have a meaning here, and `failures`.
-import { array, type ByteString, bulk, double, dual, integer, type Reply, Unpacker } from "@quorate/machine";
+import { array, type ByteString, bulk, double, dual, integer, type Reply, readU48, Unpacker } from "@quorate/machine";
 import { ENTRIES_MAX, LIST, type Problem, TAG_BYTES_MAX } from "./entries.ts";
 import { DEFAULT_STOP_WORDS, type Field } from "./schema.ts";
 import type { SearchIndex } from "./search-index.ts";
@@ -78,8 +78,8 @@ export function describeIndex(index: SearchIndex, mayRead: (key: ByteString) => 
     max_doc_id: integer(status.lastId),
     num_records: integer(status.entries),
     total_index_memory_sz_mb: double(index.bytes / 2 ** 20),
-    indexing: integer(status.scan === 0 ? 0 : 1),
-    percent_indexed: double(status.scan === 0 ? 1 : (status.scan - 1) / CURSORS),
+    indexing: integer(status.unscanned === undefined ? 0 : 1),
+    percent_indexed: double(status.unscanned === undefined ? 1 : readU48(status.unscanned, 0) / CURSORS),
     hash_indexing_failures: integer(status.failed),
     "Index Errors": mapOf({
       "indexing failures": integer(status.failed),

@@ -30,14 +30,17 @@ import { Lists } from "./lists.ts";
 import { parseSchema, type Schema } from "./schema.ts";
 import { Source } from "./source.ts";
 
-const COUNTS = ["lastId", "indexed", "failed", "filtered", "length", "entries", "scan", "builder"] as const;
+const COUNTS = ["lastId", "indexed", "failed", "filtered", "length", "entries", "builder"] as const;
 
 /**
- * `length` and `entries` are sums over all documents. `scan` is 0 when the index covers the keys that existed before it;
- * otherwise it is the cursor of their scan, plus 1. `builder` is the member that began the scan, plus 1. `lastFailure` has
+ * `length` and `entries` are sums over all documents. `unscanned` is the position at which the scan of the keys that existed
+ * before the index continues; undefined after that scan. `builder` is the member that began the scan, plus 1. `lastFailure` has
  * the form of a payload of the failures.
  */
-export type Status = Record<(typeof COUNTS)[number], number> & { lastFailure: ByteString };
+export type Status = Record<(typeof COUNTS)[number], number> & {
+  unscanned: ByteString | undefined;
+  lastFailure: ByteString;
+};
 
 const NUMBERS = ["id", "length", "removalSteps", "expireAt", "fieldExpiry"] as const;
 
@@ -101,15 +104,19 @@ export class SearchIndex {
   }
 
   get status(): Status {
-    const from = new Unpacker(this.#records.get("s") ?? "\0".repeat(COUNTS.length));
+    const from = new Unpacker(this.#records.get("s") ?? "\0".repeat(COUNTS.length + 1));
     const status = {} as Status;
     for (const name of COUNTS) status[name] = from.varint();
+    status.unscanned = from.sized() || undefined;
     status.lastFailure = from.rest();
     return status;
   }
 
   set status(status: Status) {
-    this.#save("s", COUNTS.map((name) => varint(status[name])).join("") + status.lastFailure);
+    this.#save(
+      "s",
+      COUNTS.map((name) => varint(status[name])).join("") + sized(status.unscanned ?? "") + status.lastFailure,
+    );
   }
 
   get bytes(): number {

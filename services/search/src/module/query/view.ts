@@ -35,11 +35,11 @@ export class IndexView {
     this.steps = context.budget;
     this.#mayRead = readFilter(context, command, name);
     this.#expired = this.index.expired();
-    let { indexed, length, scan } = this.index.status;
+    let { indexed, length, unscanned } = this.index.status;
     for (const words of this.#expired.values()) length -= words;
     this.size = indexed - this.#expired.size;
     this.averageLength = length / this.size;
-    this.isPartial = scan !== 0;
+    this.isPartial = unscanned !== undefined;
   }
 
   get hidesKeys(): boolean {
