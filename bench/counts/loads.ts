@@ -3,7 +3,7 @@ import { encodeCommand } from "@quorate/core";
 import { type RecoverKey, recoverKey } from "@quorate/evm";
 import { bytesOf, createMachine, MemoryStore, type Module } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
-import { Connection, type Outcome, type RouteHost, type RunningReplica } from "@quorate/server";
+import { Connection, NO_SIGN_IN, type Outcome, type RouteHost, type RunningReplica } from "@quorate/server";
 import { committeeOf, equalStakes, World } from "@quorate/sim";
 import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
@@ -53,7 +53,7 @@ const transfer: Load["open"] = (host, _, operations) => {
     return JSON.stringify(request("eth_sendRawTransactionSync", [raw]));
   });
   return async () => {
-    const session = route.open(undefined, undefined);
+    const session = route.open(NO_SIGN_IN, undefined);
     const answer = await session.answer(requests.shift()!);
     session.close();
     if (answer?.includes('"status":"0x1"') !== true) throw new Error(`a transfer failed: ${answer}`);

@@ -7,6 +7,7 @@ export {
   decodeCommand,
   decodeCommandWith,
   encodeCommand,
+  unsignedCommand,
   WORDS_MAX,
   writeCommand,
 } from "./codec/command.ts";
@@ -128,6 +129,7 @@ export {
   isDigestDue,
   type MachineSnapshot,
   SIGNATURE_BYTES,
+  type SignInStamp,
 } from "./ports.ts";
 export { isRejection, printRejection, type Rejection } from "./rejection.ts";
 export { signInStatement, userCommandStatement } from "./user-statements.ts";

@@ -13,6 +13,14 @@ export interface Crypto {
 
 export const SIGNATURE_BYTES = 64;
 
+/** When a server has let a client in. Its replica may have been behind, so the machine checks that the sign-in still holds. */
+export interface SignInStamp {
+  /** The number of changes of users in the state that the server has read. */
+  readonly usersRevision: number;
+  /** That state was up to date. The sign-in then outlasts the removal of its secret. */
+  readonly isConfirmed: boolean;
+}
+
 /** A command as the machine applies it. `codec/command.ts` defines its encoding. */
 export interface Command<Word = Uint8Array> {
   /** The command's name, then its arguments. */
@@ -25,6 +33,8 @@ export interface Command<Word = Uint8Array> {
   readonly user: string;
   /** The client's signature over the command, if its session is bound to a client key. `apply` verifies it. */
   readonly clientSignature: Uint8Array | undefined;
+  /** Absent for the commands that replicas write for themselves. The client's signature does not cover it. */
+  readonly stamp?: SignInStamp | undefined;
 }
 
 export interface ApplyContext {

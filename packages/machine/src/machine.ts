@@ -23,6 +23,7 @@ import {
   type MachineSnapshot,
   type MemberNumber,
   type Millis,
+  type SignInStamp,
 } from "@quorate/core";
 import { POSTPONED } from "./accounts/postponed.ts";
 import { SUBJECTS } from "./accounts/suspensions.ts";
@@ -315,6 +316,11 @@ export class Machine {
   /** It tells a user from an earlier one of the same name. */
   userId(name: string): number | undefined {
     return this.#parts.users.idOf(name);
+  }
+
+  /** Whether a command with this stamp would run now. */
+  holdsSignIn(user: string, stamp: SignInStamp): boolean {
+    return this.#parts.guard.holdsSignIn(user, stamp);
   }
 
   /** The same object until it changes. During a commit, it includes the commands that have run. */

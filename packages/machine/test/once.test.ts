@@ -178,3 +178,11 @@ describe("ONCE", () => {
     ["ONCE a PX 5", "syntax error"],
   ])("refuses invalid arguments (%#)", (line, error) => expect(new Driver().cli(line)).toContain(error));
 });
+
+it("ONCE applies an id once across the first ACL SETUSER, which makes its client the user default", () => {
+  const driver = new Driver();
+  const pay = "ONCE pay PX 60000 INCR balance";
+  expect([driver.cli(pay), driver.cli("USER.RULES web on")]).toEqual([ONE, "OK"]);
+  driver.user = "default";
+  expect(driver.cli(pay)).toBe(ONE);
+});

@@ -115,3 +115,9 @@ describe("a quota of steps", () => {
     expect(driver.entries().filter(([key]) => /^(x|y[wj]|o|qt)/.test(key))).toEqual([]);
   });
 });
+
+it("the timestamp of a block does not lift a quota of steps", () => {
+  const driver = withTenant("STEPS 100");
+  const load = Array.from({ length: 2000 }, (_, at) => ["SET", `k${at}`, "v"]);
+  expect(driver.commit(load, 2 ** 47).at(-1)).toMatchObject({ text: expect.stringMatching(/^QUOTA/) });
+});

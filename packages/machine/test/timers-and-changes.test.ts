@@ -3,6 +3,7 @@ import { Driver, moduleOf } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { utf8 } from "../src/base/byte-string.ts";
+import { databaseOf, keyOfName, nameOfKey } from "../src/base/database-names.ts";
 import { bulk, integer } from "../src/base/reply.ts";
 import type { CommandFamily } from "../src/index.ts";
 
@@ -253,4 +254,29 @@ describe("a rate limit", () => {
       { numRuns: scaled({ small: 20, all: 40, long: 60 }) },
     );
   });
+});
+
+it("a function that an administrator calls cannot change the belongings of others through a timer", () => {
+  const driver = new Driver();
+  for (const line of [ROOT, "USER.SET bob +@all -@admin"]) driver.cli(line);
+  driver.user = "bob";
+  for (const line of ["PANEL.SET release VOTERS bob", "TIMER.SET bobs 600000 SET a 1"]) driver.cli(line);
+  const state = (): string[] => ["PANEL.VOTERS release", "TIMER.GET bobs"].map((line) => driver.cli(line).slice(0, 12));
+  const before = state();
+  driver.user = "root";
+  for (const command of ["'PANEL.SET', 'release', 'VOTERS', 'eve'", "'TIMER.CANCEL', 'bobs'"]) {
+    expect(driver.run("EVAL", `return redis.call('TIMER.SET', 't', 1, ${command})`, "0").kind).not.toBe("error");
+    driver.passDeadlines(10);
+  }
+  expect(state()).toEqual(before);
+});
+
+it("the name of a change tells the database and the key, whichever bytes the key begins with", () => {
+  const key = fc.string({ unit: fc.constantFrom("\0", "\x01", "\x0f", "\x10", "\x11", "a"), maxLength: 5 });
+  fc.assert(
+    fc.property(fc.constantFrom(0, 1, 15, 16, 17), key, (database, key) => {
+      const name = nameOfKey(database, key);
+      expect([databaseOf(name), keyOfName(name)]).toEqual([database, key]);
+    }),
+  );
 });

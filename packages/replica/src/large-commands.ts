@@ -33,8 +33,8 @@ const encodedBytesMax = ({ words, user, session, notAfter, clientSignature }: Su
   commandBytesMax({ words, user, session, notAfter, clientSignature });
 
 export function submitInParts(options: LargeCommandOptions, submission: Submission, answer: Answer): void {
-  const { words, user, session, notAfter, clientSignature } = submission;
-  const command = { words, user, session, notAfter, clientSignature };
+  const { words, user, session, notAfter, clientSignature, stamp } = submission;
+  const command = { words, user, session, notAfter, clientSignature, stamp };
   const refused = checkCommand(command);
   if (refused !== undefined) {
     answer({ kind: "refused", reason: refused.code === "too-large" ? "too-large" : "bad-command" });

@@ -22,6 +22,7 @@ import {
   type MemberNumber,
   type Millis,
   type Proof,
+  type SignInStamp,
 } from "@quorate/core";
 import { commandsOf } from "@quorate/engine";
 import {
@@ -403,7 +404,11 @@ class OpenReplica implements OpenedReplica {
     return this.#ofUsers((machine) => machine.userId(name));
   }
 
-  #ofUsers(read: (machine: Instance["machine"]) => number | undefined): number | undefined {
+  holdsSignIn(user: string, stamp: SignInStamp): boolean {
+    return this.#ofUsers((machine) => machine.holdsSignIn(user, stamp)) ?? true;
+  }
+
+  #ofUsers<T>(read: (machine: Instance["machine"]) => T): T | undefined {
     if (this.#state !== "running" || !this.#knowsUsers) return undefined;
     try {
       return read(this.#instance!.machine);

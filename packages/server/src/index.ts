@@ -2,6 +2,7 @@ export { type Access, createAccess } from "./access/access.ts";
 export { forwardingRefusal, isGuarded, trustedMembers, userOfSignIn } from "./access/guarded.ts";
 export { sealRules } from "./access/seal-rules.ts";
 export { hashPassword, hashSecrets, tokenHash } from "./access/secrets.ts";
+export { NO_SIGN_IN, type SignIn } from "./access/sign-in.ts";
 export { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";
 export { type Audit, auditTo } from "./audit.ts";
 export { CallError, type CallOutcome, call, type TryCallOptions, tryCall, type Value, type Word } from "./call.ts";

@@ -1,10 +1,11 @@
 // A path on the HTTP port that another service answers. Messages are JSON text: the body of a POST, or a message of a WebSocket.
 // The HTTP server checks the origin, the credentials and its limits before a route sees a message.
+import type { SignIn } from "./access/sign-in.ts";
 
 export interface Route {
   readonly path: string;
-  /** Called for each POST, and for each WebSocket. `user` is undefined if the cluster has no users. */
-  open(user: string | undefined, socket: RouteSocket | undefined): RouteSession;
+  /** Called for each POST, and for each WebSocket. */
+  open(signIn: SignIn, socket: RouteSocket | undefined): RouteSession;
 }
 
 /** A path that a service does not serve in this cluster. */

@@ -2,7 +2,17 @@
 // exactly once, also if the replica stops.
 
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
-import type { BlockRef, CommitIndex, Epoch, EpochMember, Genesis, MemberNumber, Millis, Proof } from "@quorate/core";
+import type {
+  BlockRef,
+  CommitIndex,
+  Epoch,
+  EpochMember,
+  Genesis,
+  MemberNumber,
+  Millis,
+  Proof,
+  SignInStamp,
+} from "@quorate/core";
 import type { ByteString, Census, ChangeReader, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
 import type { Address } from "./address.ts";
 import type { SharedByConnections } from "./connection/shared.ts";
@@ -21,6 +31,8 @@ export interface Submission {
   readonly user: string;
   readonly session?: { readonly id: string; readonly sequence: number; readonly acknowledgedUpTo: number };
   readonly clientSignature?: Uint8Array;
+  /** Each command of a client needs it. */
+  readonly stamp?: SignInStamp | undefined;
 }
 
 /** Time-outs do not count the time that a replica spends on large commands, up to this much. */
@@ -155,6 +167,8 @@ export interface RunningReplica {
   readonly usersRevision: number | undefined;
   /** The revision of the users just before this one was created; undefined if it is not known. */
   userId(name: string): number | undefined;
+  /** False if the state shows that the sign-in with this stamp has ended. */
+  holdsSignIn(user: string, stamp: SignInStamp): boolean;
   /** Number of other members whose newest block has this own block in its history. The commit `index` has ordered the block. */
   witnesses(block: BlockRef, index: CommitIndex): number;
   /** The address of a member for its peers: that of the epoch, or else the configured one. */

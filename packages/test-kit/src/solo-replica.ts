@@ -18,6 +18,7 @@ import {
   type Genesis,
   LEVEL_MAX,
   type Millis,
+  type SignInStamp,
   type Thresholds,
   thresholds,
 } from "@quorate/core";
@@ -222,6 +223,10 @@ class Solo implements SoloReplica {
   get usersRevision(): number | undefined {
     this.#knowsUsers ||= this.appliedIndex > 0 || this.#refusal !== "recovering";
     return this.#knowsUsers ? this.machine.usersRevision : undefined;
+  }
+
+  holdsSignIn(user: string, stamp: SignInStamp): boolean {
+    return this.machine.holdsSignIn(user, stamp);
   }
 
   userId(name: string): number | undefined {

@@ -4,15 +4,17 @@
 import { isUtf8 } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Fault, MemberCondition } from "@quorate/client/api";
-import type {
-  Access,
-  ClientMemory,
-  ClientServer,
-  Instruments,
-  Log,
-  MemberUrls,
-  MemoryUser,
-  RunningReplica,
+import {
+  type Access,
+  type ClientMemory,
+  type ClientServer,
+  type Instruments,
+  type Log,
+  type MemberUrls,
+  type MemoryUser,
+  NO_SIGN_IN,
+  type RunningReplica,
+  type SignIn,
 } from "@quorate/server";
 import type { z } from "zod";
 import { percentDecoded } from "./json-reply.ts";
@@ -80,8 +82,8 @@ export class Exchange implements MemoryUser {
   params: Readonly<Record<string, string>> = {};
   /** The pattern of the route, for logs and metrics. The path itself may contain private data. */
   route: string = UNMATCHED;
-  /** Undefined if there are no users, or the route needs no credentials. */
-  user: string | undefined;
+  /** Without a user if there are no users, or the route needs no credentials. */
+  signIn: SignIn = NO_SIGN_IN;
   readonly path: string;
   readonly #query: string;
   #bodyBytes = 0;

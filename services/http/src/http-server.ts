@@ -18,10 +18,12 @@ import {
   listenAt,
   MemberUrls,
   type MissingRoute,
+  NO_SIGN_IN,
   type Route,
   readClientCertificates,
   type ServerHost,
   type ServerTls,
+  type SignIn,
   SiteGuard,
   showCertificate,
   tlsOptions,
@@ -297,7 +299,7 @@ class HttpServer implements ClientServer {
     exchange.route = route.path;
     exchange.params = params;
     const isLoading = route.isPublicWhileLoading === true && exchange.server.replica.usersRevision === undefined;
-    if (route.isPublic !== true && !isLoading) exchange.user = await this.#authenticate(exchange);
+    if (route.isPublic !== true && !isLoading) exchange.signIn = await this.#authenticate(exchange, false);
     await route.handle(exchange);
   }
 
@@ -313,9 +315,13 @@ class HttpServer implements ClientServer {
     return { route: method === "POST" ? { path, handle } : undefined, params: {}, allow: ["POST", "OPTIONS"] };
   }
 
-  async #authenticate(exchange: Exchange): Promise<string | undefined> {
+  /** A request needs no read barrier, because its sign-in need not outlast its secret. */
+  async #authenticate(exchange: Exchange, isForSocket: boolean): Promise<SignIn> {
+    const { access } = exchange.server;
     try {
-      return await authenticate(exchange);
+      const isConfirmed = isForSocket && (await access.catchUp());
+      const user = await authenticate(exchange);
+      return user === undefined ? NO_SIGN_IN : access.signedIn(user, isConfirmed);
     } catch (error) {
       if (error instanceof HttpProblem && exchange.request.headers.authorization !== undefined)
         throw this.#logRefusal(error, exchange.request);
@@ -387,12 +393,13 @@ class HttpServer implements ClientServer {
     const served = this.#routes.get(path);
     // Browsers cannot send this header with a WebSocket; at `/v1/ws`, they sign in by a message.
     const signsInLater = served === undefined && request.headers.authorization === undefined;
-    const user = signsInLater ? certifiedUser(exchange) : await this.#authenticate(exchange);
+    const signsIn = !signsInLater || certifiedUser(exchange) !== undefined;
+    const signIn = signsIn ? await this.#authenticate(exchange, true) : NO_SIGN_IN;
     return (webSocket) => {
-      const endSignIn = keepSignedIn(webSocket, server, user, () => authenticate(exchange));
+      const endSignIn = keepSignedIn(webSocket, server, signIn.user, () => authenticate(exchange));
       return served === undefined
-        ? new ClientSocket(webSocket, request.socket.remoteAddress, server, user, endSignIn)
-        : new RouteClient(served, webSocket, server, user);
+        ? new ClientSocket(webSocket, request.socket.remoteAddress, server, signIn, endSignIn)
+        : new RouteClient(served, webSocket, server, signIn);
     };
   }
 

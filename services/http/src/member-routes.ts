@@ -29,7 +29,7 @@ export async function getMembers(exchange: Exchange): Promise<void> {
   const { replica, urls } = exchange.server;
   const roster = readRoster(replica);
   // A client follows each URL with its password. Another member could then act as that user.
-  const trusted = trustedMembers(replica, exchange.user ?? "");
+  const trusted = trustedMembers(replica, exchange.signIn.user ?? "");
   const members = roster.members.map(async (member): Promise<MembersReport["members"][number]> => {
     const { name, number, publicKey, stake } = member;
     const address = replica.addressOf(member);

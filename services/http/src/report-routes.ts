@@ -56,7 +56,7 @@ export async function getMetrics(exchange: Exchange): Promise<void> {
 }
 
 /** Refuses users without the permission for USER.SET. */
-function checkAdministrator({ server, user }: Exchange): void {
+function checkAdministrator({ server, signIn: { user } }: Exchange): void {
   const refused = server.access.refusal(user ?? "", server.replica.commands.get("user.set")!);
   if (refused !== undefined) throw problem("NOPERM", "only administrators may do this; sign in as one");
 }

@@ -32,7 +32,7 @@ export function runCommands(
   exchange: Exchange,
   commands: readonly PreparedCommand[],
 ): Promise<readonly FinishedCommand[]> {
-  const { user, response } = exchange;
+  const { signIn, response } = exchange;
   const { replica, access, limits, log } = exchange.server;
   const withinMs = commands.length === 1 ? commands[0]!.withinMs : undefined;
   const deadlineMs = Math.min(
@@ -45,7 +45,7 @@ export function runCommands(
     const onBroken = (): void => connection.close();
     const audit = auditTo(log, { server: "http", remote: exchange.request.socket.remoteAddress });
     const connection = new Connection({ replica, access, audit, deadlineMs, onBroken, onDefect: reject });
-    connection.user = user;
+    connection.signedIn = signIn;
     const onClientGone = (): void => {
       connection.close();
       reject(new ClientGone("the client disconnected before the answer"));

@@ -1,5 +1,5 @@
 // Serves the routes of other services, within the limits of this server.
-import type { MemoryUser, Route, RouteSession } from "@quorate/server";
+import type { MemoryUser, Route, RouteSession, SignIn } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { problem } from "./problem.ts";
@@ -18,7 +18,7 @@ export async function postToRoute(route: Route, exchange: Exchange): Promise<voi
   if (exchange.contentType !== "application/json")
     throw problem("MEDIATYPE", "send the body as JSON, with Content-Type: application/json");
   const body = await exchange.body();
-  const session = route.open(exchange.user, undefined);
+  const session = route.open(exchange.signIn, undefined);
   exchange.response.once("close", () => session.close());
   const answer = await session.answer(body.toString("utf8"));
   exchange.send(answer === undefined ? 204 : 200, "application/json", answer ?? "");
@@ -35,10 +35,13 @@ export class RouteClient implements MemoryUser {
   #isAlive = true;
   #isEnding = false;
 
-  constructor(route: Route, socket: WebSocket, server: ServerContext, user: string | undefined) {
+  constructor(route: Route, socket: WebSocket, server: ServerContext, signIn: SignIn) {
     this.#socket = socket;
     this.#server = server;
-    this.#session = route.open(user, { send: (message) => this.#send(message), close: (reason) => this.#fail(reason) });
+    this.#session = route.open(signIn, {
+      send: (message) => this.#send(message),
+      close: (reason) => this.#fail(reason),
+    });
     socket.on("message", (data) => this.#receive(data));
     socket.on("pong", () => {
       this.#isAlive = true;

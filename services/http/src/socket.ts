@@ -5,7 +5,7 @@
 // it has already read may still grow, up to a limit at which the client is disconnected.
 import type { ChangeStreamEnd, ChangeStreamEvent, SocketRequest, SocketResponse } from "@quorate/client/api";
 import { CommandError, type Reply, utf8 } from "@quorate/machine";
-import type { MemoryUser } from "@quorate/server";
+import type { MemoryUser, SignIn } from "@quorate/server";
 import { auditTo, Connection, type LocalOptions } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
 import { parseJson, type ServerContext } from "./exchange.ts";
@@ -58,7 +58,7 @@ export class ClientSocket implements MemoryUser {
     socket: WebSocket,
     remote: string | undefined,
     server: ServerContext,
-    user: string | undefined,
+    signIn: SignIn,
     endSignIn: () => void,
   ) {
     this.#endSignIn = endSignIn;
@@ -74,7 +74,7 @@ export class ClientSocket implements MemoryUser {
       onRested: () => this.#process(),
       onDefect: (error) => this.#fail(error),
     });
-    this.#connection.user = user;
+    this.#connection.signedIn = signIn;
     socket.on("message", (data, isBinary) => this.#receive(data, isBinary));
     socket.on("pong", () => {
       this.#isAlive = true;
@@ -241,7 +241,7 @@ export class ClientSocket implements MemoryUser {
 
   async #startWatch({ id, from, key, prefix, values }: WatchRequest, open: OpenWatch): Promise<void> {
     const { watches, limits } = this.#server;
-    const user = this.#connection.actor;
+    const { actor: user, signedIn } = this.#connection;
     const isOpen = (): boolean => this.#watches.get(id) === open;
     const send = (event: ChangeStreamEvent | ChangeStreamEnd): boolean => {
       this.#send({ id, kind: "watch", event });
@@ -264,7 +264,7 @@ export class ClientSocket implements MemoryUser {
       return;
     }
     // Pings already show that the connection works, so a watch needs no heartbeats.
-    open.watch = watches.watch(start, user, filter, { send, heartbeat() {}, end: send });
+    open.watch = watches.watch(start, signedIn, filter, { send, heartbeat() {}, end: send });
     if (!isOpen()) open.watch.stop();
   }
 

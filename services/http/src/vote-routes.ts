@@ -78,11 +78,11 @@ export async function getBallots(exchange: Exchange): Promise<void> {
     const [voter, weight, value, signature] = itemsOf(ballot).map(toJsonReply);
     return { voter, weight, value, signature };
   });
-  exchange.sendJson(200, { user: exchange.user ?? null, ballots });
+  exchange.sendJson(200, { user: exchange.signIn.user ?? null, ballots });
 }
 
 export async function postBallot(exchange: Exchange): Promise<void> {
-  const { voter = exchange.user, value, signature } = await exchange.json(ballotRequest);
+  const { voter = exchange.signIn.user, value, signature } = await exchange.json(ballotRequest);
   if (voter === undefined) throw badRequest("no user is signed in; name the voter in the field voter");
   const ballot = commandWords("VOTE.CAST", idOf(exchange), voter, bytesOfWord(value, "value"));
   const { reply, index } = await runCommand(

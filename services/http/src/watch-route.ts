@@ -11,7 +11,7 @@ const END_TIMEOUT_MS = 2000;
 export async function getWatch(exchange: Exchange): Promise<void> {
   const { watches, limits } = exchange.server;
   const { response } = exchange;
-  const user = exchange.user ?? "";
+  const user = exchange.signIn.user ?? "";
   const key = exchange.queryBytes("key");
   const prefix = exchange.queryBytes("prefix");
   if (key !== undefined && prefix !== undefined)
@@ -29,7 +29,7 @@ export async function getWatch(exchange: Exchange): Promise<void> {
   exchange.beginStream("text/event-stream");
   response.socket?.setNoDelay(true);
   const sink = new EventStream(exchange, limits.sendBufferBytesMax);
-  const watch = watches.watch(start, user, filter, sink);
+  const watch = watches.watch(start, exchange.signIn, filter, sink);
   response.on("drain", () => {
     exchange.reserveMemory(response.writableLength);
     watch.resume();

@@ -16,7 +16,7 @@ import {
   type Permissions,
   type TableEntry,
 } from "@quorate/machine";
-import { ACCESS_REVOKED, type Access, type RunningReplica } from "@quorate/server";
+import { ACCESS_REVOKED, type Access, type RunningReplica, type SignIn } from "@quorate/server";
 import { toJsonBytes, toJsonReply } from "./json-reply.ts";
 import type { HttpLimits } from "./limits.ts";
 
@@ -56,6 +56,8 @@ const WINDOW_MAX = 8192;
 const VALUE_BYTES_MAX = 1024 * 1024;
 /** Time after which sending pauses to let the event loop run other work. */
 const TURN_MS = 4;
+
+const REVOKED: ChangeStreamEnd = { kind: "end", code: "not-allowed", message: ACCESS_REVOKED };
 
 interface Watcher {
   readonly filter: ChangeFilter;
@@ -144,11 +146,13 @@ export class Watches {
     });
   }
 
-  /** Starts a watch at a revision that `findStart` returned. */
-  watch(from: number, user: string, filter: ChangeFilter, sink: WatchSink): Watch {
+  /** Starts a watch at a revision that `findStart` returned. The user may have changed since then. */
+  watch(from: number, signIn: SignIn, filter: ChangeFilter, sink: WatchSink): Watch {
+    const user = signIn.user ?? this.#access.anonymous ?? "";
     const watcher: Watcher = { filter, user, sink, next: from, sentNext: from, blockedAt: undefined, isQueued: false };
-    if (this.#ended !== undefined) {
-      sink.end(this.#ended);
+    const end = this.#ended ?? (signIn.isValid ? this.#refusal(user, filter) : REVOKED);
+    if (end !== undefined) {
+      sink.end(end);
       return { resume() {}, stop() {} };
     }
     try {
@@ -160,7 +164,7 @@ export class Watches {
     }
     this.#watchers.add(watcher);
     watcher.stopObservingUser = this.#access.onRevoked(user, () =>
-      this.#end(watcher, this.#refusal(user, filter) ?? { kind: "end", code: "not-allowed", message: ACCESS_REVOKED }),
+      this.#end(watcher, this.#refusal(user, filter) ?? REVOKED),
     );
     if (this.#watchers.size === 1) this.#start();
     // Tells a client that disconnects before the first change where to resume.

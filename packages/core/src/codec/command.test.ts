@@ -14,6 +14,7 @@ const commands: fc.Arbitrary<Command> = fc.record({
   }),
   user: name,
   clientSignature: fc.option(fc.uint8Array({ minLength: 64, maxLength: 64 }), { nil: undefined }),
+  stamp: fc.option(fc.record({ usersRevision: fc.nat(), isConfirmed: fc.boolean() }), { nil: undefined }),
 });
 
 const SET: Command = {
@@ -53,8 +54,9 @@ describe("a command", () => {
       session: { id: "s", sequence: 2, acknowledgedUpTo: 1 },
       user: "u",
       clientSignature: new Uint8Array(64).fill(7),
+      stamp: { usersRevision: 2, isConfirmed: true },
     };
-    expect(toHex(encodeCommand(full))).toBe(`17ac02${"01730201"}${"0175"}${"07".repeat(64)}${"030353455401610131"}`);
+    expect(toHex(encodeCommand(full))).toBe(`1fac0205${"01730201"}${"0175"}${"07".repeat(64)}${"030353455401610131"}`);
   });
 
   it("is rejected before encoding if it exceeds the format's limits", () => {
@@ -80,7 +82,7 @@ describe("a command", () => {
     const invalid: readonly [string, string][] = [
       ["", "truncated"],
       ["20ac020100", "bad-version"],
-      ["18ac020100", "bad-tag"],
+      ["18ac02", "truncated"],
       ["10ac0200", "bad-number"],
       ["10ac02010000", "trailing-bytes"],
       ["12ac02000100", "non-canonical"],

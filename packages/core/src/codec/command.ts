@@ -2,7 +2,7 @@
 
 import { decodeUtf8, encodeUtf8 } from "../bytes.ts";
 import { invariant } from "../invariant.ts";
-import { type Command, SIGNATURE_BYTES } from "../ports.ts";
+import { type Command, SIGNATURE_BYTES, type SignInStamp } from "../ports.ts";
 import { printRejection, type Rejection, reject } from "../rejection.ts";
 import { Reader } from "./reader.ts";
 
@@ -15,10 +15,11 @@ const VERSION = 0x10;
 const SESSION = 1;
 const USER = 2;
 const CLIENT_SIGNATURE = 4;
+const STAMP = 8;
 
 const LENGTH_BYTES_MAX = 5;
-/** Flags, six numbers of up to eight bytes, and a signature. */
-const FIXED_BYTES_MAX = 1 + 6 * 8 + SIGNATURE_BYTES;
+/** Flags, seven numbers of up to eight bytes, and a signature. */
+const FIXED_BYTES_MAX = 1 + 7 * 8 + SIGNATURE_BYTES;
 const SHORT_BYTES = 32;
 
 /** Returns why a command cannot be encoded. Servers check the commands of clients with it. */
@@ -56,13 +57,15 @@ export function commandBytesMax({ words, session, user }: Command): number {
 
 /** Writes the encoded command at an offset and returns its end. The command must pass `checkCommand`. */
 export function writeCommand(bytes: Uint8Array, at: number, command: Command): number {
-  const { words, session, user, notAfter, clientSignature } = command;
+  const { words, session, user, notAfter, clientSignature, stamp } = command;
   bytes[at++] =
     VERSION |
     (session === undefined ? 0 : SESSION) |
     (user === "" ? 0 : USER) |
-    (clientSignature === undefined ? 0 : CLIENT_SIGNATURE);
+    (clientSignature === undefined ? 0 : CLIENT_SIGNATURE) |
+    (stamp === undefined ? 0 : STAMP);
   at = writeVarint(bytes, at, notAfter);
+  if (stamp !== undefined) at = writeVarint(bytes, at, 2 * stamp.usersRevision + Number(stamp.isConfirmed));
   if (session !== undefined) {
     at = writeSized(bytes, at, encodeUtf8(session.id));
     at = writeVarint(bytes, at, session.sequence);
@@ -107,8 +110,8 @@ export function decodeCommandWith<Word>(bytes: Uint8Array, wordOf: WordDecoder<W
   const reader = new Reader(bytes);
   const first = reader.byte();
   if (reader.failure === undefined && (first & 0xf0) !== VERSION) reader.fail("bad-version", { version: first >> 4 });
-  if ((first & 8) !== 0) reader.fail("bad-tag", { flags: first & 0x0f });
   const notAfter = reader.varint();
+  const stamp = (first & STAMP) === 0 ? undefined : stampOf(reader.varint());
   const session =
     (first & SESSION) === 0
       ? undefined
@@ -125,7 +128,17 @@ export function decodeCommandWith<Word>(bytes: Uint8Array, wordOf: WordDecoder<W
     reader.offset += length;
   }
   reader.end();
-  return reader.failure ?? { words, notAfter, session, user, clientSignature };
+  return reader.failure ?? { words, notAfter, session, user, clientSignature, stamp };
+}
+
+const stampOf = (number: number): SignInStamp => ({
+  usersRevision: Math.floor(number / 2),
+  isConfirmed: number % 2 === 1,
+});
+
+/** The bytes that the client of a signed command has signed. */
+export function unsignedCommand({ notAfter, session, user, words }: Omit<Command, "clientSignature">): Uint8Array {
+  return encodeCommand({ words, notAfter, session, user, clientSignature: undefined });
 }
 
 function readName(reader: Reader): string {

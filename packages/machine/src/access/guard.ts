@@ -4,7 +4,7 @@
 //
 // A binding names a seat. The seat of a member is its number, or the seat of the member of the same name that it has replaced. So a
 // member that only takes the name of a removed one gets none of its users.
-import type { MemberNumber } from "@quorate/core";
+import type { MemberNumber, SignInStamp } from "@quorate/core";
 import { type ByteString, utf8 } from "../base/byte-string.ts";
 import { packList, sized, Unpacker, varint } from "../base/packing.ts";
 import type { Members } from "../cluster/members.ts";
@@ -63,10 +63,22 @@ export class Guard {
   }
 
   setTrust(user: ByteString, { bindings, keys }: Trust): void {
-    const { batch, members } = this.#parts;
+    const { batch, members, users } = this.#parts;
+    if (this.trustOf(user).keys.some((key) => !keys.includes(key))) users.revoke(user);
     const bound = bindings.map(({ name, seat }) => sized(name) + varint(seat)).join("");
     if (keys.length + bindings.length > 0) batch.put(TRUST + user, sized(members.cluster.id) + packList(keys) + bound);
     else if (batch.peek(TRUST + user) !== undefined) batch.delete(TRUST + user);
+  }
+
+  /**
+   * Whether a server would let the client in again, or the sign-in outlasts the changes since its stamp. The user "" is a client of a
+   * cluster that had no users. Costs no steps.
+   */
+  holdsSignIn(user: string, { isConfirmed, usersRevision }: SignInStamp): boolean {
+    const { users } = this.#parts;
+    if (users.revision <= usersRevision) return true;
+    if (user === "") return users.isDefaultUnlimited && !this.isOn;
+    return (users.idOf(user) ?? 0) <= usersRevision && (isConfirmed || users.revokedAt(user) <= usersRevision);
   }
 
   /** Whether the user must not use the category `admin`, although its permissions may include it. */

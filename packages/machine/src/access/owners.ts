@@ -60,6 +60,11 @@ export class Owners {
     if (name !== "") return this.is(owner, name) ? name : DROPPED;
     if (isProven || this.#users.revision === 0) return name;
     // The work came from an anonymous client, and such a client is now the user `default`, or cannot sign in.
-    return this.idOf(DEFAULT_USER) === FIRST_USER ? DEFAULT_USER : DROPPED;
+    return this.continuesOpenCluster(DEFAULT_USER) ? DEFAULT_USER : DROPPED;
+  }
+
+  /** Whether the clients of the cluster without users have become this user. */
+  continuesOpenCluster(user: string): boolean {
+    return user === DEFAULT_USER && this.idOf(user) === FIRST_USER;
   }
 }

@@ -27,6 +27,7 @@ export const DROPPED = "(dropped)";
 const NAMES = "an";
 const TOKENS = "at";
 const REVISION = "ar";
+const REVOKED = "av";
 const NAMES_END = endOf(NAMES);
 
 const NO_PERMISSIONS = new Permissions({ ...CLOSED, name: DROPPED, stepsMax: 0, tenant: 0 });
@@ -69,6 +70,25 @@ export class Users {
   get isOpenBesideOthers(): boolean {
     const user = this.#peek(DEFAULT_USER);
     return user?.enabled === true && user.nopass && this.list(2).length > 1;
+  }
+
+  /** Whether clients that have not signed in may do everything, although there are users. */
+  get isDefaultUnlimited(): boolean {
+    const found = this.#decode(DEFAULT_USER);
+    if (found === undefined) return false;
+    const { permissions, user } = found;
+    return user.enabled && user.nopass && permissions.mayRunEverything && !permissions.dependsOnArguments;
+  }
+
+  /** The last revision that has removed a way to sign in as this user; 0 if none has. */
+  revokedAt(name: string): number {
+    const record = this.#batch.peek(REVOKED + utf8(name));
+    return record === undefined ? 0 : new Unpacker(record).varint();
+  }
+
+  /** Call it before the change of the user is written. */
+  revoke(name: ByteString): void {
+    this.#batch.put(REVOKED + name, varint(this.revision + 1));
   }
 
   idOf(name: string): number | undefined {
@@ -115,6 +135,8 @@ export class Users {
   }
 
   write(user: StoredUser): void {
+    const before = this.#peek(user.name);
+    if (before !== undefined && hasLostSecret(before, user)) this.revoke(user.name);
     this.#forgetTokens(user.name);
     for (const hash of user.tokens) this.#batch.put(TOKENS + hash, user.name);
     this.#batch.put(NAMES + user.name, packUser(user));
@@ -124,6 +146,7 @@ export class Users {
   remove(name: ByteString): void {
     this.#forgetTokens(name);
     this.#batch.delete(NAMES + name);
+    if (this.revokedAt(name) > 0) this.#batch.delete(REVOKED + name);
     this.#decoded.delete(name);
     this.#changed();
   }
@@ -135,6 +158,11 @@ export class Users {
   #changed(): void {
     this.#batch.put(REVISION, varint(this.revision + 1));
   }
+}
+
+function hasLostSecret(before: User, after: User): boolean {
+  if (before.tokens.some((hash) => !after.tokens.includes(hash))) return true;
+  return !after.nopass && (before.nopass || before.passwords.some((hash) => !after.passwords.includes(hash)));
 }
 
 function packUser(user: StoredUser): ByteString {

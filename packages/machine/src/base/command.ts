@@ -115,7 +115,7 @@ export interface CommandFacts {
   readonly summary: string;
   readonly syntax: string;
   readonly examples: readonly CommandExample[];
-  /** For commands with the flag `grows`: whether they only remove something with these arguments. */
+  /** Whether the command only removes something with these arguments. No limit of size then refuses it, although it may record the removal. */
   onlyRemoves?(args: Arguments): boolean;
   /** For commands with the flag `grows`: whether they run at `maxmemory` with these arguments. */
   ignoresMemoryLimit?(args: Arguments): boolean;

@@ -8,7 +8,7 @@ import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { MachineConfig } from "../base/config.ts";
-import { databasePrefix } from "../base/database-names.ts";
+import { nameOfKey, tenantOf } from "../base/database-names.ts";
 import { logKey, tombstoneKey } from "../base/layout.ts";
 import { readU48, sized, Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
@@ -36,7 +36,7 @@ const CHANGE_VALUES = 6;
 /** Buffers the changes of the current commit until `seal`. */
 export class ChangeLog {
   /** Called for each change, which its exception undoes. */
-  observer: ((event: string, key: ByteString) => void) | undefined = undefined;
+  observer: ((event: string, name: ByteString, database: number) => void) | undefined = undefined;
   readonly #batch: Batch;
   readonly #budget: Budget;
   readonly #config: MachineConfig;
@@ -50,14 +50,15 @@ export class ChangeLog {
     this.#config = config;
   }
 
-  /** For a key that a module keeps in its records: tells the observer of a change in the current database, and adds no entry. */
+  /** For a key that a module keeps in its records: tells the observer, and adds no entry. Databases 0 to 15 share such keys, as 0. */
   report(event: string, key: ByteString): void {
-    this.observer?.(event, databasePrefix(this.#meta.database) + key);
+    const database = tenantOf(this.#meta.database);
+    this.observer?.(event, nameOfKey(database, key), database);
   }
 
   /** Adds a change and returns its revision. */
   record(event: string, key: ByteString, effect: Effect): number {
-    this.observer?.(event, key);
+    this.observer?.(event, key, this.#meta.database);
     this.#lines.push(varint(EFFECTS.indexOf(effect)) + sized(event) + varint(key.length) + key);
     return ++this.#meta.revision;
   }

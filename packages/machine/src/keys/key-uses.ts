@@ -6,7 +6,7 @@ import type { Millis } from "@quorate/core";
 import type { Meta } from "../accounts/meta.ts";
 import { ByteMap } from "../base/byte-map.ts";
 import type { ByteString } from "../base/byte-string.ts";
-import { databasePrefix } from "../base/database-names.ts";
+import { nameOfKey } from "../base/database-names.ts";
 
 /** The position of a policy is its code in records. */
 export const EVICTION_POLICIES = [
@@ -66,7 +66,7 @@ export class ReadCounts {
   }
 
   add(database: number, key: ByteString, count: number): void {
-    const name = databasePrefix(database) + key;
+    const name = nameOfKey(database, key);
     const known = this.#reads.get(name);
     if (known !== undefined) known.count = Math.min(USES_MAX, known.count + count);
     else if (this.size < COLLECTED_KEYS_MAX) this.#reads.set(name, { database, key, count });

@@ -1,6 +1,7 @@
 // Decides whether the running work may run a command. `Runner` asks it for each command, whether that comes from a block, a query,
 // a timer, a vote, a script or another command. Feeds and follows, which write without a command, ask the same
 // `Permissions`. A feature checks itself who owns a timer, a panel or a receipt.
+
 import { OPERATORS_PANEL } from "@quorate/core";
 import { type Denial, denialReply, type Permissions, rulesPermit } from "../access/permissions.ts";
 import { accessErrors } from "../base/access-errors.ts";
@@ -10,9 +11,12 @@ import { DeclaredError } from "../base/command-error.ts";
 import { errors } from "../base/errors.ts";
 import { guardErrors } from "../base/guard-errors.ts";
 import type { CommandContext, TableEntry } from "./module.ts";
+import type { Via } from "./task.ts";
 
 type Subject = Pick<CommandContext, "authority" | "budget" | "find" | "guard" | "isByzantine" | "user" | "users">;
 type Words = readonly ByteString[];
+
+const STORED: ReadonlySet<Via> = new Set(["timer", "vote", "module"]);
 
 /** Throws unless the user or the authority may run the command. In a script, the errors have the words of Redis. */
 export function authorize(
@@ -47,12 +51,15 @@ export const permitsKey = (subject: Subject, command: TableEntry, key: ByteStrin
   permissionsOf(subject)?.permitsKey(command, key, access, subject.budget) !== false ||
   isGranted(subject.authority, command, undefined);
 
-/** A script is none, because another user may have replaced the function that an administrator calls. */
-export function isAdministrator(subject: Subject, isInScript: boolean): boolean {
-  if (isInScript) return subject.users.revision === 0;
+/**
+ * A script is none, because another user may have replaced the function that an administrator calls. Neither is stored work, because
+ * such a function can store it.
+ */
+export function isAdministrator(subject: Subject, via: Via): boolean {
+  if (via === "script") return subject.users.revision === 0;
   const permissions = permissionsOf(subject);
   if (permissions === undefined || isOperators(subject.authority)) return true;
-  if (isBarred(subject, ["admin"])) return false;
+  if (STORED.has(via) || isBarred(subject, ["admin"])) return false;
   // An administrator can act as any user. Rules such as `+@all -acl` must not allow that.
   return permissions.isAdministrator && permissions.denialOf(subject.find("user.set")!) === undefined;
 }

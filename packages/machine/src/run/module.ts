@@ -218,7 +218,7 @@ export interface CommandContext extends KernelParts {
   readonly authority: Authority;
   /** The hash of the cluster's first genesis, in hexadecimal. */
   readonly cluster: string;
-  /** Whether the command has the category `admin`, from its user or its panel. Never in a script. */
+  /** Whether the command has the category `admin`, from its user or the operators. A user's scripts, timers and votes never have it. */
   readonly isAdministrator: boolean;
   /** Tests whether the user may learn that a key exists. Undefined if the user may read all keys. */
   readonly keyFilter: ((key: ByteString) => boolean) | undefined;

@@ -41,7 +41,8 @@ function runWithinQuotas(context: Context, command: CommandDefinition, words: Wo
   const tenant = tenants.at(meta.database)!;
   // EVAL_RO keeps its script if it comes through the log.
   const mayStore = command.flags.includes("write") || (command.runsScript === true && !context.isQuery);
-  if (!mayStore || tenant.keys + tenant.bytes === 0) return command.run(context, words.slice(1));
+  if (!mayStore || tenant.keys + tenant.bytes === 0 || command.onlyRemoves?.(words.slice(1)) === true)
+    return command.run(context, words.slice(1));
   const before = tenants.usageOf(tenant.database);
   const reply = command.run(context, words.slice(1));
   tenants.checkGrowth(tenant, before, command.flags.includes("grows") && command.runsScript !== true);

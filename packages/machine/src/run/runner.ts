@@ -471,7 +471,7 @@ export class Runner implements Executor {
   }
 
   get isAdministrator(): boolean {
-    return isAdministrator(this, this.#isInScript);
+    return isAdministrator(this, this.via);
   }
 
   get keyFilter(): ((key: ByteString) => boolean) | undefined {

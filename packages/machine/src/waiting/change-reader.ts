@@ -2,7 +2,7 @@
 // commits only while it has listeners.
 import type { CommitIndex, Millis } from "@quorate/core";
 import { type ByteString, bytesOf } from "../base/byte-string.ts";
-import { databaseOf, databasePrefix } from "../base/database-names.ts";
+import { databaseOf, keyOfName } from "../base/database-names.ts";
 import type { Reply } from "../base/reply.ts";
 import type { ObservedState, ReadOutcome } from "./observed-state.ts";
 
@@ -161,7 +161,7 @@ function keyChange(change: Reply): KeyChange {
     event: bytesIn(event),
     name,
     database,
-    key: name.slice(databasePrefix(database).length),
+    key: keyOfName(name),
     isNew: bytesIn(effect) === "created",
     index: integerIn(index),
     time: integerIn(time),

@@ -15,7 +15,7 @@ import { ByteMap, ByteSet } from "../base/byte-map.ts";
 import { type ByteString, byteString, bytesOf } from "../base/byte-string.ts";
 import { keysOf } from "../base/command.ts";
 import { CommandError } from "../base/command-error.ts";
-import { databaseOf, databasePrefix, isReserved, locatedWords, tenantPrefix } from "../base/database-names.ts";
+import { databaseOf, isReserved, keyOfName, locatedWords, nameOfKey, tenantPrefix } from "../base/database-names.ts";
 import { errorReply, NULL_ARRAY, type Reply } from "../base/reply.ts";
 import type { CommandDefinition } from "../run/module.ts";
 import type { ChangeReader } from "./change-reader.ts";
@@ -93,8 +93,7 @@ export class KeyWaiter {
     const { database } = command;
     // No key has a reserved name. A command that waited for one would be woken instead of those of a tenant.
     const keys = database === 0 ? this.#keys.filter((key) => !isReserved(key)) : this.#keys;
-    this.names =
-      event === undefined ? keys.map((key) => databasePrefix(database) + key) : [tenantPrefix(database) + event];
+    this.names = event === undefined ? keys.map((key) => nameOfKey(database, key)) : [tenantPrefix(database) + event];
   }
 
   /** Whether each entry of the change log with its name wakes the command, whatever the key with that name contains. */
@@ -317,10 +316,9 @@ export class KeyWaiters {
    */
   popAfter(command: CommandDefinition, words: readonly Uint8Array[], database: number): void {
     if (this.#byKey.size === 0 || !(command.flags.includes("grows") || command.within !== undefined)) return;
-    const prefix = databasePrefix(database);
     const named = new Set<Set<KeyWaiter> | undefined>();
     for (const word of words.slice(1, SEARCHED_WORDS_MAX))
-      if (word.length <= SEARCHED_BYTES_MAX) named.add(this.#byKey.get(prefix + byteString(word)));
+      if (word.length <= SEARCHED_BYTES_MAX) named.add(this.#byKey.get(nameOfKey(database, byteString(word))));
     for (const waiting of named) oldestAsleep(waiting ?? [])?.popEarly();
   }
 
@@ -331,7 +329,7 @@ export class KeyWaiters {
       if (waiting === undefined) continue;
       if (this.#numbered > 0) for (const waiter of waiting) waiter.wakeIfApplied();
       const database = databaseOf(name);
-      const key = sizesIn(this.query(database, ["CHANGES.SIZES", name.slice(databasePrefix(database).length)]))?.[0];
+      const key = sizesIn(this.query(database, ["CHANGES.SIZES", keyOfName(name)]))?.[0];
       // All readers of a stream get its entries.
       const isStream = key === undefined || key.type === "stream";
       for (const waiter of waiting) {

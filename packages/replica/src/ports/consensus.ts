@@ -331,8 +331,8 @@ export class Consensus {
   }
 
   #send(submission: Submission, answer: (outcome: Outcome) => void): void {
-    const { words, notAfter, user, session, clientSignature } = submission;
-    const command = { words, notAfter, user, session, clientSignature };
+    const { words, notAfter, user, session, clientSignature, stamp } = submission;
+    const command = { words, notAfter, user, session, clientSignature, stamp };
     const refused = checkCommand(command);
     if (refused !== undefined) {
       answer({ kind: "refused", reason: refused.code === "too-large" ? "too-large" : "bad-command" });

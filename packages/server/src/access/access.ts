@@ -12,7 +12,7 @@
 // - Nothing is allowed while the replica does not know its users.
 import { createHmac, randomBytes } from "node:crypto";
 import { availableParallelism } from "node:os";
-import type { Epoch } from "@quorate/core";
+import type { Epoch, SignInStamp } from "@quorate/core";
 import {
   byteString,
   bytesOf,
@@ -52,6 +52,8 @@ export interface Access {
    * Undefined: clients must sign in.
    */
   readonly anonymous: string | undefined;
+  /** For the commands of clients that have not signed in. */
+  readonly anonymousStamp: SignInStamp | undefined;
   /** Undefined if the user does not exist. */
   permissionsOf(user: string): Permissions | undefined;
   /**
@@ -64,8 +66,13 @@ export interface Access {
    * token or the password of the user `default`. Rejects with a `CommandError` if it cannot be checked now.
    */
   signIn(user: string | undefined, secret: string): Promise<string | undefined>;
-  /** For a connection whose client has just proven to be this user. */
-  signedIn(user: string): SignIn;
+  /** Waits until the replica has all acknowledged changes of users. Resolves with false if it cannot get them soon. */
+  catchUp(): Promise<boolean>;
+  /**
+   * For a client that has just proven to be this user. `isConfirmed`: `catchUp` has succeeded before that proof, or the proof needs
+   * no secret of the user.
+   */
+  signedIn(user: string, isConfirmed: boolean): SignIn;
   /**
    * Why the user may not run the command, as an error reply (`NOPERM …`); undefined if the user may. The user of a client that
    * has not signed in is "". Without `words`, keys and channels are not checked, and only users who may run everything may
@@ -102,6 +109,9 @@ export interface AccessOptions {
 const SIGN_IN_QUEUES = 64;
 const HASHING_QUEUE = "hashing";
 const WAITING_MAX = 32;
+/** Without a quorum, clients still sign in for stale reads. */
+const CATCH_UP_MS = 1000;
+const REVISION_QUERY: Words = [bytesOf("USER.REVISION")];
 const REMEMBERED_MAX = 1024;
 const COMMAND_NAME_BYTES_MAX = 256;
 /** A longer command is checked by the machine only, which counts the work. */
@@ -129,6 +139,7 @@ class ReplicatedAccess implements Access {
   /** Keyed hashes of user names with correct passwords, least recently used first. Valid for `#rememberedRevision`. */
   readonly #remembered = new Set<string>();
   #rememberedRevision: number | undefined;
+  #anonymousStamp: SignInStamp = { usersRevision: 0, isConfirmed: false };
   readonly #checks = new Map<string, Promise<string | undefined>>();
   #binding: { readonly epoch: Epoch; readonly revision: number | undefined; readonly isBound: boolean } | undefined;
 
@@ -151,6 +162,13 @@ class ReplicatedAccess implements Access {
   get anonymous(): string | undefined {
     if (this.open) return "";
     return this.#needsNoPassword(DEFAULT_USER) && this.#isDefaultBound ? DEFAULT_USER : undefined;
+  }
+
+  get anonymousStamp(): SignInStamp {
+    const usersRevision = this.#users.revision ?? 0;
+    if (this.#anonymousStamp.usersRevision !== usersRevision)
+      this.#anonymousStamp = { usersRevision, isConfirmed: false };
+    return this.#anonymousStamp;
   }
 
   /** In a guarded cluster, `default` is bound to members like any password user. Each command asks, so the answer is kept. */
@@ -184,8 +202,18 @@ class ReplicatedAccess implements Access {
     return name;
   }
 
-  signedIn(user: string): SignIn {
-    return new UserSignIn(this.#users, user);
+  catchUp(): Promise<boolean> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => resolve(false), CATCH_UP_MS).unref();
+      this.#replica.read(REVISION_QUERY, ({ kind }) => {
+        clearTimeout(timer);
+        resolve(kind === "reply");
+      });
+    });
+  }
+
+  signedIn(user: string, isConfirmed: boolean): SignIn {
+    return new UserSignIn(this.#users, user, isConfirmed);
   }
 
   async #ownerOf(user: string | undefined, secret: string): Promise<string | undefined> {

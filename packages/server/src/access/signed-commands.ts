@@ -3,7 +3,7 @@
 // A Byzantine member can repeat a key user's sign-in here, and knows all signed commands of the log. An observer can forward
 // commands without a sign-in. Neither may use up the allowance of this member, or make it look like a forger. So a command needs a
 // valid signature, and its repetitions are limited.
-import { encodeCommand, toHex, userCommandStatement } from "@quorate/core";
+import { toHex, unsignedCommand, userCommandStatement } from "@quorate/core";
 import { byteString, guardErrors, payloadBytes } from "@quorate/machine";
 import type { Outcome, RunningReplica, Submission } from "../running-replica.ts";
 import { isGuarded, isSignedBy, keysOfUser } from "./guarded.ts";
@@ -36,7 +36,7 @@ export class SignedCommands {
 
   #isSigned({ clientSignature, notAfter, session, user, words }: Submission): boolean {
     if (clientSignature === undefined) return false;
-    const unsigned = encodeCommand({ words, notAfter, session, user, clientSignature: undefined });
+    const unsigned = unsignedCommand({ words, notAfter, session, user });
     const statement = userCommandStatement(toHex(this.#replica.genesisHash), unsigned);
     return isSignedBy(keysOfUser(this.#replica, user), statement, clientSignature);
   }

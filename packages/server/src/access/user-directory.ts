@@ -1,5 +1,6 @@
 // The users in this replica's state. Users are cached until the state counts another change of users, so that a permission
 // check needs no query.
+import type { SignInStamp } from "@quorate/core";
 import { bytesOf, Permissions, type Reply, selectorOf, type User, utf8 } from "@quorate/machine";
 import type { RunningReplica } from "../running-replica.ts";
 import { costOf, decoyOf } from "./secrets.ts";
@@ -67,6 +68,10 @@ export class UserDirectory {
   endsSignIns(before: KnownUser, after: KnownUser): boolean {
     if (before.id !== after.id || before.keys.some((key) => !after.keys.includes(key))) return true;
     return before.isBoundHere && !after.isBoundHere && this.#replica.epoch.fault.byzantine > 0;
+  }
+
+  holds({ stamp, user }: { readonly user: string; readonly stamp: SignInStamp | undefined }): boolean {
+    return stamp === undefined || this.#replica.holdsSignIn(user, stamp);
   }
 
   /** The user whose token has this hash. */

@@ -7,11 +7,11 @@
 // - A command that the user may not run does not reach the log, unless `refusals.ts` needs its signature there.
 // - No plain secret reaches the log.
 import { getHeapStatistics } from "node:v8";
-import type { CommitIndex } from "@quorate/core";
+import type { CommitIndex, SignInStamp } from "@quorate/core";
 import { arityFits, byteString, CommandError, type TableEntry, unknownCommand, wrongArity } from "@quorate/machine";
 import type { Access } from "../access/access.ts";
 import { hasPlainSecret } from "../access/secrets.ts";
-import { NO_SIGN_IN } from "../access/sign-in.ts";
+import { NO_SIGN_IN, type SignIn } from "../access/sign-in.ts";
 import type { Audit } from "../audit.ts";
 import type { RunningReplica, Words } from "../running-replica.ts";
 import { type Answer, Entry, type LocalOptions, type Make, type RunOptions } from "./entry.ts";
@@ -57,13 +57,13 @@ export class Connection {
   selected = 0;
   /** Answer reads from the local state, which may be out of date. */
   stale = false;
+  /** Set it if the client has proven its user in another way than by `signIn`. */
+  signedIn: SignIn = NO_SIGN_IN;
   readonly #replica: RunningReplica;
   readonly #access: Access;
   readonly #limits: ConnectionLimits;
   readonly #audit: Audit | undefined;
   readonly #pipeline: Pipeline;
-  #user: string | undefined;
-  #signIn = NO_SIGN_IN;
   /** The tenant for which the connection counts, and the function that ends that. */
   #counted: { readonly tenant: number; end(): void } | undefined;
 
@@ -84,26 +84,31 @@ export class Connection {
 
   /** The signed-in user. */
   get user(): string | undefined {
-    return this.#user;
+    return this.signedIn.user;
   }
 
+  /** For a user that needs no secret, such as that of a certificate. */
   set user(name: string | undefined) {
-    this.#user = name;
-    this.#signIn = name === undefined ? NO_SIGN_IN : this.#access.signedIn(name);
+    this.signedIn = name === undefined ? NO_SIGN_IN : this.#access.signedIn(name, true);
+  }
+
+  /** Of the commands of `actor`. */
+  get stamp(): SignInStamp | undefined {
+    return this.signedIn === NO_SIGN_IN ? this.#access.anonymousStamp : this.signedIn.stamp;
   }
 
   get hasKeyUser(): boolean {
-    return this.#signIn.hasKey;
+    return this.signedIn.hasKey;
   }
 
   /** The user of the commands: the signed-in one, or that of clients that need not sign in. Empty if there is none. */
   get actor(): string {
-    return this.#user ?? this.#access.anonymous ?? "";
+    return this.user ?? this.#access.anonymous ?? "";
   }
 
   /** The database of the actor's tenant; 0 if it has none. */
   get tenant(): number {
-    return this.#user === undefined ? this.#tenantOf(this.#access.anonymous) : this.#signIn.tenant;
+    return this.user === undefined ? this.#tenantOf(this.#access.anonymous) : this.signedIn.tenant;
   }
 
   /** The database of the commands. */
@@ -156,7 +161,7 @@ export class Connection {
 
   /** Whether the client has signed in, or does not need to. */
   get isAllowedIn(): boolean {
-    return this.#user === undefined ? this.#access.anonymous !== undefined : this.#signIn.isValid;
+    return this.user === undefined ? this.#access.anonymous !== undefined : this.signedIn.isValid;
   }
 
   /**
@@ -168,7 +173,7 @@ export class Connection {
       return this.tenant === (this.#counted?.tenant ?? 0)
         ? undefined
         : attempt(() => this.#countFor(this.actor))?.reply;
-    if (this.#user !== undefined) return NO_AUTH;
+    if (this.user !== undefined) return NO_AUTH;
     const [anyCommand] = this.#replica.commands.values();
     return (anyCommand && this.#access.refusal("", anyCommand)) ?? NO_AUTH;
   }
@@ -202,11 +207,12 @@ export class Connection {
 
   /** Returns false if the secret is wrong. Rejects with a `CommandError` if it cannot be checked now, or at a quota. */
   async signIn(user: string | undefined, secret: string): Promise<boolean> {
+    const isConfirmed = await this.#access.catchUp();
     const name = await this.#access.signIn(user, secret);
     if (name === undefined) this.#audit?.("a sign-in failed", { user });
     else {
       this.#countFor(name);
-      this.user = name;
+      this.signedIn = this.#access.signedIn(name, isConfirmed);
     }
     return name !== undefined;
   }
@@ -241,6 +247,7 @@ export class Connection {
     const { command, words } = entry;
     pipeline.startDeadline(entry);
     entry.user = this.actor;
+    entry.stamp = this.stamp;
     const notSignedIn = this.signInRefusal;
     if (notSignedIn !== undefined) pipeline.refuse(entry, notSignedIn);
     else if (command === undefined) pipeline.refuse(entry, unknownCommand(words.map(byteString)).reply);

@@ -1,5 +1,5 @@
 // A command in the queue of a connection.
-import type { CommitIndex, Millis } from "@quorate/core";
+import type { CommitIndex, Millis, SignInStamp } from "@quorate/core";
 import { heldBytes, type Reply, type TableEntry } from "@quorate/machine";
 import type { Submission, Words } from "../running-replica.ts";
 import type { PendingCommand } from "./extension.ts";
@@ -45,6 +45,7 @@ export class Entry implements PendingCommand {
   /** Undefined for unknown commands and for commands of the server. */
   command: TableEntry | undefined;
   user = "";
+  stamp: SignInStamp | undefined;
   readonly answer: Answer;
   readonly options: RunOptions;
   /** Set for commands of the server. */

@@ -1,6 +1,6 @@
 // How a service extends connections for its commands. Every connection of a replica has one handler from each extension, so the
 // commands behave the same through all servers and through `call`.
-import type { CommitIndex } from "@quorate/core";
+import type { CommitIndex, SignInStamp } from "@quorate/core";
 import type { Reply, TableEntry } from "@quorate/machine";
 import type { Access } from "../access/access.ts";
 import type { RunningReplica, Words } from "../running-replica.ts";
@@ -38,6 +38,8 @@ export interface PendingCommand {
   words: Words;
   /** The machine runs the command with the permissions of this user; empty: with all. */
   user: string;
+  /** The command runs only if that user's sign-in still holds. */
+  stamp: SignInStamp | undefined;
   /** The commit that the answer reflects; 0 if there is none. */
   index: CommitIndex;
   /** Gets the reply of the machine instead of the client, and must call `answer`, `suspend` or `complete`. */

@@ -12,6 +12,7 @@
 import { performance } from "node:perf_hooks";
 import type { BlockRef, CommitIndex } from "@quorate/core";
 import {
+  accessErrors,
   bytesOf,
   CommandError,
   databasePrefix,
@@ -159,7 +160,7 @@ export class Pipeline implements HandlerPipeline {
     else {
       entry.way = "barrier";
       this.#openReads++;
-      this.#replica.read(this.#located(entry.words), (outcome) => this.#receive(entry, outcome), entry.user);
+      this.#replica.read(this.#located(entry.words), (outcome) => this.#receiveRead(entry, outcome), entry.user);
     }
   }
 
@@ -300,6 +301,7 @@ export class Pipeline implements HandlerPipeline {
             ? entry.words
             : this.#located(entry.words),
         user: entry.user,
+        stamp: entry.stamp,
         notAfter: notAfter ?? this.#replica.now() + this.#options.deadlineMs + partsMs + GRACE_MS,
         origin: this,
         pauseMsMax: notAfter === undefined ? PAUSE_MS_MAX : 0,
@@ -335,6 +337,13 @@ export class Pipeline implements HandlerPipeline {
     this.#tasks++;
     this.#shared.work.add({ next });
     isLate = true;
+  }
+
+  /** The barrier may have brought the commit that ends the sign-in. */
+  #receiveRead(entry: Entry, outcome: Outcome): void {
+    const { stamp, user } = entry;
+    const isOutdated = outcome.kind === "reply" && stamp !== undefined && !this.#replica.holdsSignIn(user, stamp);
+    this.#receive(entry, isOutdated ? { ...outcome, reply: accessErrors.signInOutdated.reply() } : outcome);
   }
 
   #receive(entry: Entry, outcome: Outcome): void {

@@ -47,10 +47,12 @@ function trusting(users: Access): Access {
   return {
     open: true,
     anonymous: "",
+    anonymousStamp: undefined,
     permissionsOf: (user) => users.permissionsOf(user),
     connect: () => () => {},
     signIn: (user, secret) => users.signIn(user, secret),
-    signedIn: (user) => users.signedIn(user),
+    catchUp: () => users.catchUp(),
+    signedIn: (user, isConfirmed) => users.signedIn(user, isConfirmed),
     refusal: () => undefined,
     onRevoked: (user, listener) => (user === "" ? () => {} : users.onRevoked(user, listener)),
     seal: (words) => users.seal(words),

@@ -26,6 +26,7 @@ export const kvCommands: readonly CommandDefinition[] = [
       "Deletes a key, or the keys from it to before `end`. The end `\\x00` means all further keys. Returns the revision, the number of deleted keys, and with PREVIOUS those keys.",
     syntax: "ETCD.DELETE key [END end] [PREVIOUS]",
     examples: [PUT_EXAMPLE, { run: "ETCD.DELETE a END z", reply: "1) (integer) 3\n2) (integer) 1\n3) (empty array)" }],
+    onlyRemoves: () => true,
     run: (context, args) => runRequest(context, "ETCD.DELETE", parseDelete(new Words(args))),
   },
   {

@@ -3,7 +3,16 @@ import { createHash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Millis } from "@quorate/core";
 import { CommandError, type Reply } from "@quorate/machine";
-import { type Access, auditTo, Connection, clientCertificate, type Log, type RunningReplica } from "@quorate/server";
+import {
+  type Access,
+  auditTo,
+  Connection,
+  clientCertificate,
+  type Log,
+  NO_SIGN_IN,
+  type RunningReplica,
+  type SignIn,
+} from "@quorate/server";
 import { markOf, TOKEN_MS } from "../module/tokens.ts";
 import { itemsIn, numberIn, textIn } from "../replies.ts";
 import { bufferOf, bytesOfText } from "../wire/messages.ts";
@@ -84,7 +93,7 @@ export class Callers {
       throw etcdError("wrongPassword");
     }
     const token = randomBytes(24).toString("base64url");
-    await this.#run(name, ["ETCD.SIGNIN", hashOf(token), markOf(checked)]);
+    await this.#run(this.#access.signedIn(checked.name, false), ["ETCD.SIGNIN", hashOf(token), markOf(checked)]);
     return token;
   }
 
@@ -105,18 +114,18 @@ export class Callers {
 
   #callerOf(name: string | undefined): Caller {
     const user = name ?? this.#access.anonymous ?? "";
-    const signIn = name === undefined ? undefined : this.#access.signedIn(name);
+    const signIn = name === undefined ? NO_SIGN_IN : this.#access.signedIn(name, false);
     return {
       user,
       tenant: this.#access.permissionsOf(user)?.user.tenant ?? 0,
       run: (words, consistency) =>
-        signIn?.isValid === false ? Promise.reject(etcdError("invalidToken")) : this.#run(name, words, consistency),
+        signIn.isValid ? this.#run(signIn, words, consistency) : Promise.reject(etcdError("invalidToken")),
     };
   }
 
-  async #run(user: string | undefined, words: readonly Word[], consistency?: Consistency): Promise<Reply> {
+  async #run(signIn: SignIn, words: readonly Word[], consistency?: Consistency): Promise<Reply> {
     const connection = this.#idle.pop() ?? this.#connect();
-    connection.user = user;
+    connection.signedIn = signIn;
     const { tenant } = connection;
     const reply = await new Promise<Reply>((resolve) =>
       connection.run(words.map(bytesOfWord), resolve, consistency === "stale" ? STALE : LINEARIZABLE),
@@ -150,7 +159,10 @@ export class Callers {
     if (token.endsAt - replica.now() < TOKEN_MS / 2 && !token.isExtending) {
       token.isExtending = true;
       const forget = (): boolean => this.#tokens.delete(text);
-      this.#run(token.user, ["ETCD.SIGNIN", hashOf(text), token.mark]).then(forget, forget);
+      this.#run(this.#access.signedIn(token.user, false), ["ETCD.SIGNIN", hashOf(text), token.mark]).then(
+        forget,
+        forget,
+      );
     }
     return token.user;
   }

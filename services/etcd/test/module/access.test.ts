@@ -172,3 +172,20 @@ describe("the kernel", () => {
     expect(text).not.toMatch(/hidden"|\/other/);
   });
 });
+
+it.each([
+  ["a put from another database", ["\0\x01", "ETCD.PUT", "/price/tea", "0"]],
+  ["an import", ["ETCD.IMPORT", "KEYS", "1", "/price/tea", "0", "2", "2", "1", "0"]],
+])("the audit log has %s", (_, words) => {
+  const driver = withUsers("AUDIT.RULE ADD /price/* DB 0");
+  if (words[0] === "ETCD.IMPORT") driver.must("root", "ETCD.IMPORT BEGIN 5");
+  expect(driver.run(...words).kind).not.toBe("error");
+  expect(driver.as("root", "AUDIT.READ keys 0")).toMatch(/etcd.put.*price/);
+});
+
+it("a tenant far above its quota of bytes can delete keys", () => {
+  const driver = withUsers("TENANT.SET shop", `USER.SET ann HASH ${HASH} +@all TENANT shop`);
+  driver.must("ann", ...["a", "b"].map((key) => `ETCD.PUT ${key} ${"v".repeat(10_000)}`));
+  driver.must("root", "TENANT.SET shop BYTES 1000");
+  driver.must("ann", "ETCD.DELETE a");
+});

@@ -2,7 +2,7 @@
 import { setMaxListeners } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Reply } from "@quorate/machine";
-import { Connection, type RouteHost } from "@quorate/server";
+import { Connection, type RouteHost, type SignIn } from "@quorate/server";
 import type { ReadShares } from "./read-shares.ts";
 import { LIMIT_EXCEEDED, RESPONSE_TOO_LARGE, RpcError, rpcErrorOf, SERVER_ERROR } from "./rpc-error.ts";
 
@@ -46,6 +46,7 @@ export interface Readers {
 export class Caller {
   readonly #host: RouteHost;
   readonly #readers: Readers;
+  readonly #signIn: SignIn;
   /** Made when a read must wait: it takes longer than most reads, and each HTTP request has its own caller. */
   #left: AbortController | undefined;
   #isClosed = false;
@@ -53,10 +54,11 @@ export class Caller {
   /** The time that its reads have run. */
   readMs = 0;
 
-  constructor(host: RouteHost, readers: Readers, user: string | undefined) {
+  constructor(host: RouteHost, readers: Readers, signIn: SignIn) {
     this.#readers = readers;
     this.#host = host;
-    this.user = user;
+    this.#signIn = signIn;
+    this.user = signIn.user;
   }
 
   /** The client has left. Its reads no longer wait for their turn. */
@@ -139,7 +141,7 @@ export class Caller {
     const { replica, access } = this.#host;
     return new Promise((resolve, reject) => {
       const connection = new Connection({ replica, access, onBroken: () => connection.close(), onDefect: reject });
-      connection.user = this.user;
+      connection.signedIn = this.#signIn;
       connection.stale = stale;
       connection.run(words, (reply) => {
         count?.(replica.lastReadMs);

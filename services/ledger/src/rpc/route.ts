@@ -54,8 +54,8 @@ export function createRpcRoute(host: RouteHost): Route {
   const count = (status: string): void => sent.inc({ status });
   return {
     path: "/eth",
-    open(user, socket) {
-      const caller = new Caller(host, readers, user);
+    open(signIn, socket) {
+      const caller = new Caller(host, readers, signIn);
       const subscriptions = socket && new Subscriptions(socket, caller, blocks);
       return new RpcSession({ host, caller, blocks, filters, certificates, subscriptions, count }, total);
     },

@@ -101,7 +101,7 @@ export class TransactionCommands {
   #watch(pending: PendingCommand, keys: readonly ByteString[]): void {
     const { connection, pipeline } = this.#context;
     // WATCH needs no permission to read the change log. A numbered command needs the user of its session.
-    if (pending.options.session === undefined) pending.user = "";
+    if (pending.options.session === undefined) [pending.user, pending.stamp] = ["", undefined];
     pending.onReply = (reply) => {
       const last = lastRevisionIn({ kind: "reply", reply });
       if (last.kind === "revision") {

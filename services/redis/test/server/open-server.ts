@@ -1,6 +1,7 @@
 // Opens a Redis server over a cluster of one replica. Everything is closed after the test.
 
 import type { Access, ClientServer, Counter } from "@quorate/server";
+import { NO_SIGN_IN } from "@quorate/server";
 import { atEnd, RespClient } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
@@ -28,7 +29,9 @@ export const OPEN: Access = {
   connect: () => () => {},
   acceptsCertificate: () => false,
   signIn: async () => undefined,
-  signedIn: () => ({ tenant: 0, hasKey: false, isValid: true }),
+  anonymousStamp: undefined,
+  catchUp: async () => true,
+  signedIn: (user) => ({ ...NO_SIGN_IN, user }),
   refusal: () => undefined,
   onRevoked: () => () => {},
   seal: (words) => words,

@@ -17,6 +17,18 @@ async function openClients(options?: TestServerOptions) {
 }
 
 describe("CLIENT TRACKING", () => {
+  it("reports a key that begins like the prefix of another database, and BLPOP gets it", async () => {
+    const { cache, connect, messages, writer } = await openClients();
+    const [key, waiter] = ["\0\x01id", await connect()];
+    await cache.run("CLIENT", "TRACKING", "ON");
+    await cache.run("LLEN", key);
+    waiter.send(["BLPOP", key, "0"]);
+    while (!(await writer.run("INFO", "clients")).includes("blocked_clients:1"));
+    await writer.run("EVAL", "return redis.call('RPUSH', '\\0\\1id', 'job')", "0");
+    expect(await waiter.reply()).toContain("job");
+    expect((await messages()).join()).toMatch(/invalidate.*u0001id/);
+  });
+
   it("reports changes of the keys that a client has read, once", async () => {
     const { cache, messages, writer } = await openClients();
     await cache.run("CLIENT", "TRACKING", "ON");

@@ -7,7 +7,7 @@ import { type MemberNumber, toHex } from "@quorate/core";
 import type { Records } from "../../accounts/records.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import type { Arguments } from "../../base/command.ts";
-import { databasePrefix } from "../../base/database-names.ts";
+import { keyOfName } from "../../base/database-names.ts";
 import { VERBATIM } from "../../base/error-words.ts";
 import { sized, Unpacker, varint } from "../../base/packing.ts";
 import type { ErrorReply } from "../../base/reply.ts";
@@ -144,17 +144,17 @@ export class Audit implements Watcher {
 
   /** Without rules, the observer has no effect. So no undo has to remove it. */
   #observeKeys(): void {
-    this.#context.log.observer ??= (event, name) => this.#recordChange(event, name);
+    this.#context.log.observer ??= (event, name, database) => this.#recordChange(event, name, database);
   }
 
-  #recordChange(event: string, name: ByteString): void {
+  #recordChange(event: string, name: ByteString, database: number): void {
     const test = this.#compile()?.test;
     if (test === undefined || OTHER_EVENTS.test(event)) return;
-    const { budget, meta } = this.#context;
-    const key = FLUSHES.has(event) || event === "swapdb" ? undefined : name.slice(databasePrefix(meta.database).length);
-    if (event !== "swapdb" && !test(meta.database, key)) return;
+    const { budget } = this.#context;
+    const key = FLUSHES.has(event) || event === "swapdb" ? undefined : keyOfName(name);
+    if (event !== "swapdb" && !test(database, key)) return;
     const cause = budget.isInCommand && !EXPIRIES.has(event) ? this.#cause : CLUSTER;
-    append(this.#context, "keys", this.#fields(cause, meta.database, event, key === undefined ? [] : [key], "ok"));
+    append(this.#context, "keys", this.#fields(cause, database, event, key === undefined ? [] : [key], "ok"));
   }
 
   get #cause(): Cause {

@@ -3,7 +3,7 @@
 import { rangedInteger, word } from "../../base/arguments.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { ALL_KEYS, FIRST_KEY, NO_KEYS } from "../../base/command.ts";
-import { databaseOf, databasePrefix, isTenant, tenantOfName, withoutTenant } from "../../base/database-names.ts";
+import { isTenant, keyOfName, tenantOfName, withoutTenant } from "../../base/database-names.ts";
 import { errors, syntaxError } from "../../base/errors.ts";
 import { array, bulk, integer, NULL, type Reply, replyBytes } from "../../base/reply.ts";
 import type { KeyEntry } from "../../keys/headers.ts";
@@ -34,7 +34,7 @@ export const changeCommands: CommandFamily = {
       flags: ["readonly"],
       keys: NO_KEYS,
       summary:
-        "Returns changes from a revision on. The reply starts with the revision for the next call. Each change has a revision, event, key, commit index and log time. WITHEFFECTS adds `created`, `changed` or `removed`. The error is COMPACTED if the revision is no longer in the log, and GAP if it is in the future. Changes of other tenants, and of keys that the user may not access, count for COUNT, but are left out.",
+        "Returns changes from a revision on. The reply starts with the revision for the next call. Each change has a revision, event, key, commit index and log time. The key of database 1 to 15 follows a zero byte and that number; a key of database 0 that begins with `\\x00` and `\\x01` to `\\x10` follows `\\x00\\x10`. WITHEFFECTS adds `created`, `changed` or `removed`. The error is COMPACTED if the revision is no longer in the log, and GAP if it is in the future. Changes of other tenants, and of keys that the user may not access, count for COUNT, but are left out.",
       syntax: "CHANGES.READ revision [COUNT count] [WITHEFFECTS]",
       examples: [
         { run: "SET a 1", reply: "OK" },
@@ -157,7 +157,7 @@ function visibleChanges<Change extends { readonly key: ByteString }>(
   if (user === "") return changes;
   const tenant = isTenant(meta.database) ? meta.database : 0;
   return changes.flatMap((change) => {
-    const key = change.key.slice(databasePrefix(databaseOf(change.key)).length);
+    const key = keyOfName(change.key);
     const isVisible = tenantOfName(change.key) === tenant && (key === "" || keyFilter?.(key) !== false);
     return isVisible ? [{ ...change, key: withoutTenant(change.key) }] : [];
   });

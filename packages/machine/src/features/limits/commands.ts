@@ -76,7 +76,7 @@ export const limitCommands: CommandFamily = {
           );
         }
         const now = allowed ? after : used;
-        const left = Math.floor((window - now) / cost);
+        const left = Math.max(0, Math.floor((window - now) / cost));
         return array([
           integer(allowed ? 1 : 0),
           integer(left),

@@ -1,13 +1,17 @@
-// Runs a command of a block only if the author may speak for its user. A signed command counts once.
+// Runs a command of a block only if its sign-in still holds, and the author may speak for its user. A signed command counts once.
 
+import { accessErrors } from "../../base/access-errors.ts";
 import type { Runner } from "../../run/runner.ts";
 import type { Stage } from "../../run/work.ts";
 import { admit, recordUse } from "./admission.ts";
 
 export const admission: Stage<Runner> = (work, context, next) => {
   const { command, logged } = work;
-  if (logged === undefined || !(context.members.isByzantine || logged.command.clientSignature !== undefined))
-    return next(work);
+  if (logged === undefined) return next(work);
+  const { clientSignature, stamp, user } = logged.command;
+  if (stamp !== undefined && !context.guard.holdsSignIn(user, stamp))
+    return { kind: "done", reply: accessErrors.signInOutdated.reply() };
+  if (!context.members.isByzantine && clientSignature === undefined) return next(work);
   // A command that came in parts is never one that replicas write for themselves.
   const isDirect = work.grant === "share" && command!.stated === 0;
   const verdict = admit(context, work.author, logged.command, isDirect ? command!.entry : undefined);

@@ -5,7 +5,7 @@
 // - The command of another user needs an author to which that user is bound.
 // - Without a user, a member can write only the commands that replicas write for themselves.
 
-import { encodeCommand, fromHex, type MemberNumber, userCommandStatement } from "@quorate/core";
+import { fromHex, type MemberNumber, unsignedCommand, userCommandStatement } from "@quorate/core";
 import { SIGNATURE_STEPS } from "../../accounts/budget.ts";
 import { byteString, bytesOf } from "../../base/byte-string.ts";
 import { withoutLocation } from "../../base/database-names.ts";
@@ -83,7 +83,7 @@ function isSigned(context: CommandContext, author: MemberNumber, command: Logged
   const { keys } = context.guard.trustOf(user);
   if (keys.length === 0) return false;
   const { cluster } = context.members;
-  const unsigned = encodeCommand({ ...command, words: words.map(bytesOf), clientSignature: undefined });
+  const unsigned = unsignedCommand({ ...command, words: words.map(bytesOf) });
   const statement = userCommandStatement(cluster.id, unsigned);
   return keys.some((key) => {
     context.allowances.spend(author, SIGNATURE_STEPS);

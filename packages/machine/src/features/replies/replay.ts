@@ -1,6 +1,6 @@
 // Refuses a command whose time has passed. Runs a numbered command of a session once, and keeps its reply.
 
-import { encodeCommand } from "@quorate/core";
+import { unsignedCommand } from "@quorate/core";
 import { SIGNATURE_STEPS } from "../../accounts/budget.ts";
 import { POSTPONED } from "../../accounts/postponed.ts";
 import { bytesOf, utf8 } from "../../base/byte-string.ts";
@@ -39,9 +39,9 @@ function checkSender({ author, logged, user }: Work, context: Runner, session: S
   if (session.clientKey === "" || isSignedByUser) return undefined;
   context.allowances.spend(author, SIGNATURE_STEPS);
   const { clientSignature, words } = command;
-  const unsigned = { ...command, words: words.map(bytesOf), clientSignature: undefined };
+  const unsigned = { ...command, words: words.map(bytesOf) };
   const isSigned =
     clientSignature !== undefined &&
-    context.members.cluster.verify(bytesOf(session.clientKey), encodeCommand(unsigned), clientSignature);
+    context.members.cluster.verify(bytesOf(session.clientKey), unsignedCommand(unsigned), clientSignature);
   return isSigned ? undefined : errors.clientSignature.reply();
 }

@@ -16,8 +16,10 @@ export interface KeptRequest {
 
 export const REQUESTS: RecordKind = { name: "replies.request", hasOwners: true, isForTenants: true };
 
-const keyOf = ({ owners }: CommandContext, user: string, id: ByteString): ByteString =>
-  `${sized(utf8(user))}${varint(owners.idOf(user))}${id}`;
+function keyOf({ owners }: CommandContext, user: string, id: ByteString): ByteString {
+  const name = owners.continuesOpenCluster(user) ? "" : user;
+  return `${sized(utf8(name))}${varint(owners.idOf(name))}${id}`;
+}
 
 export function readRequest(context: CommandContext, user: string, id: ByteString): KeptRequest | undefined {
   const record = context.records(REQUESTS).get(keyOf(context, user, id));

@@ -252,8 +252,8 @@ export const userCommands: CommandFamily = {
         const before = context.users.read(name!);
         if (before === undefined) return integer(0);
         if (options.length === 0) checkNoBelongings(context, before);
-        context.users.remove(name!);
         removeTrust(context, name!);
+        context.users.remove(name!);
         release(context, before.tenant, before.id);
         checkAdministered(context, before);
         return integer(1);

@@ -6,6 +6,9 @@ import { refusal, type Stage } from "../work.ts";
 /** The kind of the scheduled work of a journal. */
 export const JOURNAL = "journal";
 
+/** An author may state any timestamp. It can so advance a tenant the steps of this time, once. */
+const LEAD_MS_MAX = 60_000;
+
 export const tenant: Stage<Runner> = (work, context, next) => {
   if (work.tenant === 0 || !context.isOutermost) return next(work);
   const { budget, tenants } = context;
@@ -13,7 +16,8 @@ export const tenant: Stage<Runner> = (work, context, next) => {
   if (paying === undefined) return next(work);
   // After an idle period, log time is behind the timestamp of the command. A refusal costs nothing: otherwise clients that repeat
   // their commands would keep the tenant without steps.
-  if (work.command !== undefined && tenants.readyAt(paying, isQuery) > work.now)
+  const now = isQuery ? work.now : Math.min(work.now, context.time + LEAD_MS_MAX);
+  if (work.command !== undefined && tenants.readyAt(paying, isQuery) > now)
     return refusal(accessErrors.tenantSteps.reply(paying.steps));
   const { passiveSteps, stepsUsed } = budget;
   const outcome = next(work);

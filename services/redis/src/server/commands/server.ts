@@ -101,8 +101,10 @@ const monitor: ServerCommand = {
   syntax: "MONITOR",
   isAdmin: () => true,
   inTransaction: "refuse",
-  run({ client, onAnswered, server }) {
-    onAnswered(() => server.monitors.add(client));
+  // The user must not change between the check of the permission and the effect.
+  when: "answered",
+  run({ client, server }) {
+    server.monitors.add(client);
     return OK;
   },
 };
@@ -230,7 +232,7 @@ function setConfig({ client, server }: CommandCall, args: readonly ByteString[])
   const pairs = Array.from({ length: args.length / 2 }, (_, at) => [args[2 * at]!, args[2 * at + 1]!] as const);
   return attempt(() => {
     const replicated = server.parametersOf(client.connection.tenant).set(pairs);
-    return replicated.size === 0 ? OK : setLimit(server.replica, replicated, client.connection.actor);
+    return replicated.size === 0 ? OK : setLimit(server.replica, replicated, client.connection);
   });
 }
 
