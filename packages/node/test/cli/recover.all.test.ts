@@ -2,9 +2,11 @@
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { printAddress } from "@quorate/server";
 import { atEnd, freePorts, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
+import { parse, stringify } from "yaml";
 import { outputPattern } from "./console-examples.ts";
 import { type Run, run, start } from "./run.ts";
 
@@ -172,4 +174,29 @@ it("recover names the newest of several survivors, and keeps what it has acknowl
   const kept = await listAt((await serve("start", "--config", join(directory, "quorate.yaml"))).port);
   expect(new Set(kept).size).toBe(kept.length);
   expect(kept).toEqual(expect.arrayContaining(writers.acknowledged.slice(0, 3).flat()));
+});
+
+it("the recovered cluster starts although the old settings name the old cluster and its Byzantine stake", async () => {
+  const cluster = await startProcessCluster({ replicas: 1 });
+  const writers = write(cluster, [0]);
+  await writers.progress();
+  await cluster.kill(0);
+  await writers.ended;
+  const root = temporaryDirectory("recover");
+  const [secret, directory] = [join(root, "secret"), join(root, "recovered")];
+  writeFileSync(secret, "s".repeat(64), { mode: 0o600 });
+  const idIn = (folder: string): string => JSON.parse(readFileSync(join(folder, "genesis.json"), "utf8")).clusterId;
+  const founders = { r1: printAddress(cluster.peerAddress(0)) };
+  const added = {
+    minimum: { byzantine: 1 },
+    join: { secret, founders, cluster: idIn(cluster.directoryOf(0)), restore: "old.backup" },
+  };
+  writeFileSync(configOf(cluster, 0), stringify({ ...parse(readFileSync(configOf(cluster, 0), "utf8")), ...added }));
+  const applied = await run("recover", "apply", "--config", configOf(cluster, 0), "--dir", directory, "--force");
+  expect(applied).toMatchObject({ code: 0 });
+  const config = join(directory, "quorate.yaml");
+  const settings = parse(readFileSync(config, "utf8"));
+  expect([settings.minimum, settings.join]).toEqual([undefined, { secret, founders, cluster: idIn(directory) }]);
+  const { port } = await serve("start", "--config", config);
+  expect(await listAt(port)).toEqual(expect.arrayContaining(writers.acknowledged[0]!));
 });

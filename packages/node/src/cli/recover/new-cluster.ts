@@ -33,8 +33,8 @@ import { writeWholeFile } from "../../config/whole-file.ts";
 import { completeServices } from "../../services/services.ts";
 import type { Member } from "./examine.ts";
 
-/** The new folder has its own files and peers, and its commits begin at 1. */
-const OLD_SETTINGS = ["genesis", "key", "data", "peers.addresses", "skip"];
+/** The new folder has its own files and peers. Its cluster is in crash mode, has its own backup, and its commits begin at 1. */
+const OLD_SETTINGS = ["genesis", "key", "data", "peers.addresses", "skip", "minimum.byzantine", "join.restore"];
 
 export async function isClaimed({ config }: Member, directory: string): Promise<boolean> {
   return (await successorOf(nodeFiles, config.data)) === directory;
@@ -91,6 +91,7 @@ function printConfig({ config, genesis, paths, settings }: Member, { epoch }: Su
  docs/reference/settings.md lists all settings. Environment variables override this file, and flags override both.`;
   for (const { key, origin, value } of settings)
     if (origin !== "default" && !OLD_SETTINGS.includes(key)) document.setIn(key.split("."), paths.get(key) ?? value);
+  if (config.join?.cluster !== undefined) document.setIn(["join", "cluster"], clusterId);
   const configured = config.peers.addresses.get(config.member);
   const recorded = epoch.members.find(({ name }) => name === config.member)?.address;
   const address = recorded || (configured && printAddress(configured));
