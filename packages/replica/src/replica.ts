@@ -160,6 +160,8 @@ const ADVICE_EVERY_MS = 60_000;
 /** To encode more words takes as long as a long command. */
 const LONG_WORDS = 50_000;
 
+/** Each one holds a reader of the store, and keeps replaced entries on the disk. */
+const OPEN_BACKUPS_MAX = 8;
 /** The heap must hold so many of the largest values. */
 const HEAP_VALUES = 32;
 
@@ -190,6 +192,7 @@ class OpenReplica implements OpenedReplica {
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
   readonly #options: ReplicaOptions;
   readonly #cluster: Cluster;
+  readonly #backups = new Set<OpenBackup>();
   readonly #keys: KeyRing;
   readonly #firstLinks: FirstLinks;
   readonly #encryption: ReplicaEncryption | undefined;
@@ -478,12 +481,22 @@ class OpenReplica implements OpenedReplica {
 
   backup(): OpenBackup | undefined {
     if (this.#state !== "running" || this.#instance === undefined) return undefined;
+    if (this.#backups.size >= OPEN_BACKUPS_MAX) return undefined;
     const { consensus, machine } = this.#instance;
     const { mode } = consensus.status();
     const isEmpty = machine.index === 0 && this.genesis.initialState === undefined;
     // Scheduled backups of such a state would displace the good ones.
     const snapshot = isEmpty || !this.#knowsUsers || mode !== "normal" ? undefined : consensus.snapshot();
-    return snapshot && openBackup(snapshot, machine, this.genesis, this.#encryption?.keys);
+    if (snapshot === undefined) return undefined;
+    const backup = openBackup(snapshot, machine, this.genesis, this.#encryption?.keys);
+    this.#backups.add(backup);
+    return {
+      ...backup,
+      close: () => {
+        this.#backups.delete(backup);
+        backup.close();
+      },
+    };
   }
 
   async rotateEncryptionKey(keys: EncryptionKeys): Promise<void> {

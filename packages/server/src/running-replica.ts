@@ -200,7 +200,7 @@ export interface RunningReplica {
 
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[];
-  /** A consistent copy of the state; undefined while the state is empty, recovers or differs from others. Close it. */
+  /** A consistent copy of the state; undefined while the state is empty, recovers or differs from others, or eight are open. Close it. */
   backup(): OpenBackup | undefined;
 
   status(): StatusReport;

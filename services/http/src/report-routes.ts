@@ -84,7 +84,10 @@ export async function getBackup(exchange: Exchange): Promise<void> {
   const { isClosing, replica } = exchange.server;
   const backup = replica.backup();
   if (backup === undefined)
-    throw problem("LOADING", "this replica has no data, recovers them, or differs from other members; use another one");
+    throw problem(
+      "LOADING",
+      "this replica has no data, recovers them, differs from other members, or sends too many backups; use another one",
+    );
   const { response } = exchange;
   try {
     exchange.beginStream("application/octet-stream");

@@ -15,6 +15,17 @@ it("a replica that has stopped reads no figures from its state", async () => {
   expect(replica.census()).toBeUndefined();
 });
 
+it("a replica opens no ninth backup until one is closed", async () => {
+  const cluster = await createLocalCluster({ replicas: 1 });
+  onTestFinished(() => cluster.close());
+  const replica = cluster.replica(0);
+  await write(replica, "SET a 1");
+  const backups = Array.from({ length: 8 }, () => replica.backup()!);
+  expect(replica.backup()).toBeUndefined();
+  backups.pop()!.close();
+  for (const backup of [...backups, replica.backup()!]) backup.close();
+});
+
 it("a replica refuses stale reads of a state that it has discarded", async () => {
   const cluster = await createLocalCluster({ replicas: 1 });
   onTestFinished(() => cluster.close());

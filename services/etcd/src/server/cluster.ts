@@ -94,7 +94,11 @@ async function snapshot(_: unknown, context: Context): Promise<object> {
   const { call, server } = context;
   checkAdministrator(context);
   const backup = server.replica.backup();
-  if (backup === undefined) throw new Status("UNAVAILABLE", "this replica has no data that it trusts; use another one");
+  if (backup === undefined)
+    throw new Status(
+      "UNAVAILABLE",
+      "this replica has no data that it trusts, or sends too many backups; use another one",
+    );
   const digest = createHash("sha256");
   let [tail, length] = [Buffer.alloc(0), 0];
   try {

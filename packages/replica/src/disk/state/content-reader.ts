@@ -127,12 +127,14 @@ function follows(key: ByteString, previous: ByteString | undefined, reverse: boo
   return previous === undefined || (reverse ? key < previous : key > previous);
 }
 
-/** Errors of LMDB come from corrupt pages, not from the command that reads them. */
+/** Errors of LMDB come from corrupt pages or a lack of readers, not from the command that reads. */
 export function reading<Result>(read: () => Result): Result {
   try {
     return read();
   } catch (cause) {
     if (cause instanceof StorageError) throw cause;
+    if (String(cause).includes("MDB_READERS_FULL"))
+      throw new StorageError("storage-failed", "the state has too many readers; start the replica again", cause);
     throw new StorageError("corruption", `cannot read the state: ${String(cause)}`, cause);
   }
 }

@@ -62,6 +62,8 @@ export const ENVIRONMENT = {
   overlappingSync: true,
   separateFlushed: true,
   maxDbs: 4,
+  // Each open snapshot may hold one: those of backups, and one for each replica that copies the state.
+  maxReaders: 512,
   keyEncoding: "ordered-binary",
   encoding: "json",
 } as const;

@@ -41,6 +41,24 @@ describe("LmdbStore", () => {
   };
   for (const { name, run } of storeConformance(subject)) it(name, run);
 
+  it("serves several hundred open snapshots, and reports no corruption when it lacks readers", async () => {
+    const store = openNew();
+    const snapshots: ReturnType<Store["snapshot"]>[] = [];
+    const openAll = async (): Promise<void> => {
+      for (let index = 1; index <= 1000; index++) {
+        store.commit(index, [["k", `v${index}`]]);
+        store.release(index);
+        await store.flush();
+        store.get("k");
+        snapshots.push(store.snapshot());
+      }
+    };
+    await expect(openAll()).rejects.toMatchObject({ code: "storage-failed" });
+    expect(snapshots.length).toBeGreaterThan(500);
+    for (const snapshot of snapshots) snapshot.close();
+    await store.close();
+  });
+
   it("scrubs about a MiB at once, and reaches every record", async () => {
     const store = openNew();
     const value = "v".repeat(600_000);
