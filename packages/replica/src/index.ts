@@ -1,5 +1,5 @@
 // The files of a replica: keys, data directories, backups, logs. To run a replica, import `@quorate/replica/open`.
-export { type Backup, backupBytes, checkBackup, openBackup } from "./backup/backup-file.ts";
+export { type Backup, type BackupFacts, backupBytes, checkBackup, openBackup } from "./backup/backup-file.ts";
 export {
   type BackupScheduleOptions,
   isScheduledName,

@@ -91,6 +91,7 @@ export function addRestore(program: Command, context: Context): void {
       `
 The new cluster has the keys, users, locks, sessions, ledger and feature level of the backup, and new members and keys of
 members. Its folder of each member also contains the backup, which the member reads at its first start.
+Without --value-mib, the largest value has the same size as in the old cluster.
 With --secure, the new administrator replaces a user of the same name in the backup.
 An encrypted backup needs its key. Each member then gets that option as a setting, and encrypts its data.
 With a key, a backup without encryption is refused; see quorate encryption backups --help.
@@ -112,7 +113,7 @@ Example:
         );
       context.stderr(`${path}: ${(bytes / 2 ** 20).toFixed(1)} MiB of ${facts.time}\n`);
       await createCluster(options, context, {
-        backup: { path, hash, level: facts.level },
+        backup: { ...facts, path, hash },
         services: facts.services,
         encryption,
       });

@@ -13,14 +13,16 @@ import {
   type Genesis,
   isWeakKey,
   LEVEL_MAX,
-  type Level,
   type Limits,
   toHex,
 } from "@quorate/core";
 import { checkFirstUsers } from "@quorate/machine";
+import type { BackupFacts } from "@quorate/replica";
 import { z } from "zod";
 import { checkServices, SERVICES } from "../services/services.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
+
+export type BackupOfGenesis = Pick<BackupFacts, "level" | "valueBytesMax"> & { readonly hash: string };
 
 /** Creates the genesis of a new cluster. Throws a `ConfigurationError` if the fault bounds are impossible, or a user is invalid. */
 export function newGenesis(
@@ -35,11 +37,11 @@ export function newGenesis(
     readonly limits?: Partial<Limits> | undefined;
   },
   /** The backup with which the cluster starts. */
-  backup?: { readonly hash: string; readonly level: Level },
+  backup?: BackupOfGenesis,
 ): Genesis {
   createCommittee({ members, fault });
   checkOperators(operators);
-  const limits = { ...DEFAULT_LIMITS, ...chosen };
+  const limits = { ...DEFAULT_LIMITS, valueBytesMax: backup?.valueBytesMax ?? DEFAULT_LIMITS.valueBytesMax, ...chosen };
   checkLimits(limits);
   checkServices({ services });
   const genesis: Genesis = {

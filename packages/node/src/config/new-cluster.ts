@@ -19,7 +19,7 @@ import { type Address, isLoopback, printAddress } from "@quorate/server";
 import { completeServices, SERVERS, type ServerFlags, serversWith } from "../services/services.ts";
 import { AUTHORITY_FILES, makeCredentials, SERVER_FILES, type SecureOptions } from "./credentials.ts";
 import type { KeySource } from "./encryption-keys.ts";
-import { newGenesis, printGenesis } from "./genesis-file.ts";
+import { type BackupOfGenesis, newGenesis, printGenesis } from "./genesis-file.ts";
 import { ConfigProblems } from "./problem.ts";
 
 export interface NewMember {
@@ -58,7 +58,7 @@ export interface NewClusterOptions {
   readonly fault: FaultBounds;
   readonly operators?: Genesis["operators"];
   readonly durability: Durability;
-  /** Size of the largest value; default: 8 MiB. */
+  /** Size of the largest value; default: that of the backup, or 8 MiB. */
   readonly valueMib?: number | undefined;
   readonly services?: Genesis["services"];
   readonly users?: Genesis["users"];
@@ -67,7 +67,7 @@ export interface NewClusterOptions {
   /** Where each member finds its encryption keys. */
   readonly encryption?: KeySource | undefined;
   /** The content to start with. */
-  readonly backup?: { readonly path: string; readonly hash: string; readonly level: number } | undefined;
+  readonly backup?: (BackupOfGenesis & { readonly path: string }) | undefined;
 }
 
 /** Throws `ConfigProblems` if the directory is not empty. */

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { genesisHash } from "@quorate/core";
-import { createNodeCrypto } from "@quorate/replica";
+import { DEFAULT_LIMITS, genesisHash, LEVEL_MAX, type MachineSnapshot } from "@quorate/core";
+import { createNodeCrypto, openBackup } from "@quorate/replica";
 import { openDataDirectory } from "@quorate/replica/internals";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
@@ -30,6 +30,24 @@ describe("quorate init", () => {
     expect((await init("32")).code).toBe(0);
     const { genesis } = await readReplicaFiles(await load(dir, "a"));
     expect(genesis.limits.valueBytesMax).toBe(32 * 1024 * 1024);
+  });
+
+  it("restore keeps the size of the largest value, unless --value-mib gives another one", async () => {
+    const root = fresh();
+    const path = join(root, "backup");
+    const snapshot = {
+      index: 1,
+      level: LEVEL_MAX,
+      pieces: [Uint8Array.of(1)],
+      close() {},
+    } as unknown as MachineSnapshot;
+    const old = { clusterId: "c", limits: { ...DEFAULT_LIMITS, valueBytesMax: 32 * 2 ** 20 } };
+    writeFileSync(path, Buffer.concat([...openBackup(snapshot, { lacksKeyAdministrator: false }, old).bytes]));
+    const mibAfter = async (name: string, ...flags: readonly string[]): Promise<number> => {
+      await run("restore", path, "--members", THREE, "--dir", join(root, name), ...flags);
+      return (await readReplicaFiles(await load(join(root, name), "a"))).genesis.limits.valueBytesMax / 2 ** 20;
+    };
+    expect([await mibAfter("same"), await mibAfter("other", "--value-mib", "16")]).toEqual([32, 16]);
   });
 
   it("creates a complete folder for each member", async () => {

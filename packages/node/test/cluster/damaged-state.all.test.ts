@@ -101,7 +101,7 @@ it("a replica with a truncated state file names the file, and rebuilds the state
 it("a backup without data is refused", async () => {
   const file = join(temporaryDirectory("backup"), "empty.backup");
   const empty = { level: 1, index: 0, digest: "", pieces: [], piecesFrom: () => [], close: () => undefined };
-  writeFileSync(file, Buffer.concat([...backupBytes(empty, { cluster: "", index: 0, time: "" })]));
+  writeFileSync(file, Buffer.concat([...backupBytes(empty, { cluster: "", index: 0, time: "", valueBytesMax: 1 })]));
   await expect(checkBackup(file)).rejects.toThrow("contains no data");
 });
 

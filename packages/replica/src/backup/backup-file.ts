@@ -21,6 +21,8 @@ export interface BackupFacts {
   readonly services?: Genesis["services"];
   /** A cluster that is restored from the backup begins with this feature level. */
   readonly level: Level;
+  /** From the genesis. A cluster that is restored from the backup has the same limit by default. */
+  readonly valueBytesMax: number;
   /** The state has users, and none of them could administer a cluster in Byzantine mode. */
   readonly lacksKeyAdministrator?: boolean;
 }
@@ -29,7 +31,7 @@ export interface BackupFacts {
 export function openBackup(
   snapshot: MachineSnapshot,
   { lacksKeyAdministrator }: { readonly lacksKeyAdministrator: boolean },
-  { clusterId: cluster, services }: Pick<Genesis, "clusterId" | "services">,
+  { clusterId: cluster, limits, services }: Pick<Genesis, "clusterId" | "limits" | "services">,
   keys?: EncryptionKeys,
 ): OpenBackup {
   const { index } = snapshot;
@@ -38,6 +40,7 @@ export function openBackup(
     index,
     time: new Date().toISOString(),
     services,
+    valueBytesMax: limits.valueBytesMax,
     lacksKeyAdministrator,
   });
   return { index, bytes: keys === undefined ? bytes : encryptBackup(bytes, keys[0]), close: () => snapshot.close() };

@@ -17,7 +17,7 @@ const fileOf = (bytes: Iterable<Uint8Array>): string => {
 
 function plainOf(...pieces: readonly Buffer[]): Uint8Array[] {
   const snapshot = { pieces, level: 2, index: 7, digest: "", piecesFrom: () => [], close: () => undefined };
-  return [...backupBytes(snapshot, { cluster: "c", index: 7, time: "now" })];
+  return [...backupBytes(snapshot, { cluster: "c", index: 7, time: "now", valueBytesMax: 1 })];
 }
 
 describe("an encrypted backup", () => {

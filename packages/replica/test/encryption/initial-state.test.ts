@@ -15,7 +15,7 @@ function backupOf(text: string): Buffer {
     piecesFrom: () => [],
     close: () => undefined,
   };
-  return Buffer.concat([...backupBytes(snapshot, { cluster: "c", index: 7, time: "now" })]);
+  return Buffer.concat([...backupBytes(snapshot, { cluster: "c", index: 7, time: "now", valueBytesMax: 1 })]);
 }
 
 it("a replica encrypts a plain initial state only if the genesis has its hash", async () => {

@@ -31,7 +31,7 @@ export async function firstGenesis(
       services,
       users: users.length === 0 ? undefined : users,
     },
-    backup && { hash: backup.hash, level: backup.facts.level },
+    backup && { ...backup.facts, hash: backup.hash },
   );
 }
 
