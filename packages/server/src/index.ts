@@ -51,6 +51,7 @@ export {
 } from "./join-token.ts";
 export { listOf } from "./list-of.ts";
 export { type Log, SILENT } from "./log.ts";
+export { invitedName, JOIN_TOKEN_MS, memberCommand } from "./member-command.ts";
 export { MemberUrls } from "./member-urls.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";
 export type { MissingRoute, Route, RouteSession, RouteSocket } from "./route.ts";

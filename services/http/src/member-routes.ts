@@ -1,9 +1,12 @@
 // `/v1/members`: lists the members, plans changes, and runs them as `MEMBER.*` commands with the user's permissions.
-import type { MemberChange, MemberChanged, MemberChangeRequest, MembersReport } from "@quorate/client/api";
+import type { MemberChanged, MemberChangeRequest, MembersReport } from "@quorate/client/api";
 import { OPERATORS_PANEL, operatorsVote, toHex } from "@quorate/core";
 import {
   hashOfEnds,
+  invitedName,
   isGuarded,
+  JOIN_TOKEN_MS,
+  memberCommand,
   newSeed,
   printAddress,
   printJoinToken,
@@ -18,7 +21,6 @@ import { badRequest, problem } from "./problem.ts";
 import { type Roster, readRoster } from "./roster.ts";
 import { commandWords, runCommand } from "./run-commands.ts";
 
-const TOKEN_MS = 3_600_000;
 /** More addresses would make a token longer than a line or two. */
 const TOKEN_ADDRESSES_MAX = 3;
 
@@ -76,13 +78,12 @@ export async function postChange(exchange: Exchange): Promise<void> {
   // Without operators or without a quorum, the command fails, and force would not help.
   const isPossible = (roster.fault.byzantine === 0 || hasOperators(exchange)) && plan.before.failuresLeft >= 0;
   if (risk !== undefined && isPossible && request.force !== true) throw problem("NEEDSFORCE", risk.text);
-  const forced = request.force === true ? ["FORCE"] : [];
+  if (request.kind === "set" && (request.stake ?? request.address) === undefined)
+    throw badRequest("give a stake or an address");
   const isJoining = request.kind === "add" || request.kind === "observe" || request.kind === "replace";
-  const { invitation, words } = isJoining
-    ? invite(exchange, roster, request)
-    : { invitation: null, words: wordsOf(request) };
+  const { invitation, ...key } = isJoining ? invite(exchange, roster, request) : { invitation: null };
+  const command = memberCommand({ ...request, ...key }, usualStake(roster));
   if (roster.fault.byzantine > 0 && hasOperators(exchange) && isKeySignIn(exchange.request)) {
-    const command = [...words, ...forced].map(String);
     return exchange.sendJson(200, {
       plan,
       epoch: roster.epoch,
@@ -91,7 +92,7 @@ export async function postChange(exchange: Exchange): Promise<void> {
       invitation,
     } satisfies MemberChanged);
   }
-  const { result, vote } = await change(exchange, roster, `${request.kind} ${request.name}`, [...words, ...forced]);
+  const { result, vote } = await change(exchange, roster, `${request.kind} ${request.name}`, command);
   if (invitation !== null && isJoining && request.start === true)
     exchange.server.faults?.join(invitation.name, invitation.token);
   const epoch = isJoining || vote !== null ? roster.epoch : result;
@@ -129,22 +130,15 @@ export async function deleteJoining(exchange: Exchange): Promise<void> {
   exchange.sendJson(200, vote === null ? {} : { vote });
 }
 
-function wordsOf(change: Extract<MemberChange, { readonly kind: "remove" | "set" }>): readonly Word[] {
-  if (change.kind === "remove") return ["MEMBER.REMOVE", change.name];
-  const changes = [...option("STAKE", change.stake), ...option("ADDRESS", change.address)];
-  if (changes.length === 0) throw badRequest("give a stake or an address");
-  return ["MEMBER.SET", change.name, ...changes];
-}
-
 function invite(
   exchange: Exchange,
   roster: Roster,
   request: Joining,
-): { readonly invitation: MemberChanged["invitation"]; readonly words: readonly Word[] } {
+): { readonly invitation: MemberChanged["invitation"]; readonly tokenKey: string } {
   const { replica } = exchange.server;
-  const { start = false, ttlMs = TOKEN_MS } = request;
+  const { start = false, ttlMs = JOIN_TOKEN_MS } = request;
   const replaced = request.kind === "replace" ? request.name : undefined;
-  const name = (request.kind === "replace" ? request.successor : undefined) ?? request.name;
+  const name = invitedName(request);
   if (start && name !== nextLocalName(exchange.server, roster))
     throw badRequest("start works only in a cluster of quorate local, and with the nextLocalName of GET /v1/members");
   if (start && request.tokenKey !== undefined) throw badRequest("start needs the whole token; give no tokenKey");
@@ -164,19 +158,11 @@ function invite(
     );
   const seed = newSeed();
   const { tokenKey = tokenKeyOf(seed) } = request;
-  const options = [...placeOptions(roster, request), "TTL", ttlMs];
   const expiresAt = Math.floor(replica.unixTime()) + ttlMs;
   const ends = replica.endsFrom(0);
   const chain = { genesisHash: replica.genesisHash, epoch: ends.length, endsHash: hashOfEnds(ends) };
   const token = printJoinToken({ seed, ...chain, name, addresses });
-  return { invitation: { name, token, expiresAt }, words: ["MEMBER.INVITE", name, tokenKey, ...options] };
-}
-
-function placeOptions(roster: Roster, request: Joining): readonly Word[] {
-  if (request.kind === "observe") return ["OBSERVER", ...option("FROM", request.feeders?.join(","))];
-  if (request.kind === "replace") return [...option("STAKE", request.stake), "REPLACE", request.name];
-  if (request.spareAfterMs !== undefined) return [...option("STAKE", request.stake), "SPARE", request.spareAfterMs];
-  return ["STAKE", request.stake ?? usualStake(roster)];
+  return { invitation: { name, token, expiresAt }, tokenKey };
 }
 
 /** `quorate local` derives the folder and the ports of a replica from its name. */
@@ -185,8 +171,6 @@ function nextLocalName({ faults }: ServerContext, { joining, members }: Roster):
   const taken = new Set([...members, ...joining].map(({ name }) => name));
   for (let place = faults.freePlace; ; place++) if (!taken.has(`r${place}`)) return `r${place}`;
 }
-
-const option = (name: string, value: Word | undefined): readonly Word[] => (value === undefined ? [] : [name, value]);
 
 /** Resolves with the integer that the command returns. */
 async function run(exchange: Exchange, ...words: readonly Word[]): Promise<number> {

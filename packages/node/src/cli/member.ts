@@ -1,9 +1,10 @@
 // `quorate member`: lists and changes the members through the HTTP API of a replica.
 import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { type Command, Option } from "@commander-js/extra-typings";
 import type { MemberChange, MemberChanged, MemberChangeRequest, MemberPlan, MembersReport } from "@quorate/client/api";
 import { operatorsVote, STAKE_TOTAL_MAX } from "@quorate/core";
-import { newSeed, parseJoinToken, printJoinToken, tokenKeyOf } from "@quorate/server";
+import { memberCommand, newSeed, parseJoinToken, printJoinToken, tokenKeyOf } from "@quorate/server";
 import { EXIT, UsageError } from "./base/exit-code.ts";
 import { type Context, commandName } from "./base/io.ts";
 import { hostAndPort, JSON_HELP, text, wholeNumber } from "./base/options.ts";
@@ -122,14 +123,11 @@ async function openVote(remote: Remote, subject: string, command: readonly strin
 }
 
 /** The replica has composed the command. The key must not sign another change, or the token of that replica. */
-function checkCommand({ kind, name, tokenKey }: MemberChangeRequest, command: readonly string[]): void {
-  const isSame =
-    tokenKey === undefined
-      ? command[0] === `MEMBER.${kind.toUpperCase()}` &&
-        command[1] === name &&
-        !command.some((word) => /^key$/i.test(word) && word !== name)
-      : command[0] === "MEMBER.INVITE" && command[2] === tokenKey;
-  if (!isSame) throw new RemoteError("failed", "the replica proposed another change; ask another one");
+function checkCommand(request: MemberChangeRequest, command: readonly string[]): void {
+  // Only the replica has told the usual stake, so the lowest one is the only safe default.
+  if (isDeepStrictEqual(command, memberCommand(request, 1))) return;
+  const todo = request.kind === "add" && request.stake === undefined ? "give --stake, or ask" : "ask";
+  throw new RemoteError("failed", `the replica proposed another change; ${todo} another one`);
 }
 
 function changeOf(
