@@ -255,7 +255,7 @@ export class ProcessCluster {
     const [token, { privateKey }] = [makeKeyPair(), makeKeyPair()];
     await this.#change(via, "MEMBER.INVITE", name, toHex(token.publicKey), ...options);
     const asked = { address: this.peerAddress(via), genesisHash: this.genesisHash, privateKey };
-    const { addresses, genesis } = await describeCluster(asked);
+    const { addresses, genesis } = await describeCluster(asked, toHex(token.publicKey));
     const listen = printAddress(this.peerAddress(index));
     const peers = {
       listen,

@@ -1,4 +1,5 @@
 // Answers the inquiries of a replica that wants to join; join.ts sends them.
+import { toHex } from "@quorate/core";
 import { type Cluster, CommandError, checkJoin, type Roster } from "@quorate/machine";
 import {
   type Address,
@@ -29,10 +30,11 @@ export interface AdmitOptions {
 }
 
 const request = z.union([
-  z.object({ kind: z.literal("describe"), from: z.int().nonnegative() }),
+  z.object({ kind: z.literal("describe"), from: z.int().nonnegative(), tokenKey: z.string().optional() }),
   z.object({ kind: z.literal("join"), words: listOf(z.string().max(256)).length(5) }),
 ]);
 
+const NOT_INVITED = "the token has no open invitation (see quorate member list)";
 const JOIN_WITHIN_MS = 4_000;
 /** Characters of the genesis in one answer. With the data of services, it can be much larger than an answer. */
 const PIECE_LENGTH = 100_000;
@@ -41,7 +43,14 @@ const PIECE_LENGTH = 100_000;
 export async function admit(options: AdmitOptions, inquiry: unknown): Promise<unknown> {
   const { data } = request.safeParse(inquiry);
   if (data === undefined) return undefined;
-  return data.kind === "describe" ? describe(options, data.from) : await join(options, data.words);
+  if (data.kind === "join") return await join(options, data.words);
+  return mayRead(options, data.tokenKey) ? describe(options, data.from) : { error: NOT_INVITED };
+}
+
+/** The genesis has the hashes of the first users' secrets. If stake selects the members, a joiner has no invitation. */
+function mayRead({ replica, roster }: AdmitOptions, tokenKey: string | undefined): boolean {
+  if (replica.genesis.users === undefined || replica.areMembersSelected) return true;
+  return roster()?.invitations.some(({ publicKey }) => toHex(publicKey) === tokenKey) === true;
 }
 
 function describe({ description, replica }: AdmitOptions, from: number): unknown {

@@ -39,15 +39,21 @@ const description = z.object({
   level: z.int(),
   addresses: listOf(z.tuple([z.string(), z.string()])),
 });
-const joinAnswer = z.union([z.object({ reply: z.string() }), z.object({ error: z.string() })]);
+const refusal = z.object({ error: z.string() });
+const joinAnswer = z.union([z.object({ reply: z.string() }), refusal]);
 
-/** Rejects with an `InquiryError`. */
-export async function describeCluster(options: JoinOptions): Promise<ClusterDescription> {
-  const answer = await ask(options, { kind: "describe", from: 0 }, description);
+/** `tokenKey` is the public key of the invitation, in hex. Rejects with an `InquiryError`. */
+export async function describeCluster(options: JoinOptions, tokenKey: string): Promise<ClusterDescription> {
+  const describe = async (from: number): Promise<z.infer<typeof description>> => {
+    const answer = await ask(options, { kind: "describe", from, tokenKey }, description.or(refusal));
+    if ("error" in answer) throw new InquiryError(answer.error);
+    return answer;
+  };
+  const answer = await describe(0);
   let genesis = answer.piece;
   for (let piece = 1; piece < answer.pieces; piece++) {
     await setTimeout(PIECE_PAUSE_MS);
-    genesis += (await ask(options, { kind: "describe", from: genesis.length }, description)).piece;
+    genesis += (await describe(genesis.length)).piece;
   }
   const addresses = new Map<string, Address>();
   for (const [name, text] of answer.addresses) {

@@ -105,7 +105,7 @@ async function claimDirectory(directory: string, invitation: string): Promise<Pr
 async function writeFolder(joiner: Joiner): Promise<string> {
   const { directory, flags, load, ports, token } = joiner;
   const { addresses, genesis, host } = await askMembers(joiner, async (asked) => {
-    const { addresses, genesis: text, level } = await describeCluster(asked);
+    const { addresses, genesis: text, level } = await describeCluster(asked, tokenKeyOf(token.seed));
     checkLevel(level);
     const genesis = readGenesis(text, printAddress(asked.address));
     if (!equalBytes(genesisHash(genesis, createNodeCrypto({ publicKeys: [] })), token.genesisHash))
