@@ -144,7 +144,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
         kind,
         rounds: readRounds(reader, members),
         wall: readTime(reader),
-        sentAt: readTime(reader),
+        sentAt: Math.min(readTime(reader), SENT_AT_MAX),
         echo: readTime(reader),
         heldMs: readTime(reader),
         count: reader.varint(),
@@ -234,6 +234,9 @@ function writeRef(writer: Writer, { author, round }: BlockRef): void {
 function readRef(reader: Reader, members: number): BlockRef {
   return { round: reader.round(), author: reader.varintUpTo(members - 1, "too-large") };
 }
+
+/** The receiver echoes this time. A larger one could be rounded to an integer that cannot be written. */
+const SENT_AT_MAX: Millis = 2 ** 42;
 
 /** Times are encoded in whole microseconds. */
 function toMicros(time: Millis): number {

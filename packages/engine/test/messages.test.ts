@@ -54,6 +54,11 @@ it.each(MESSAGES.map((message) => [message.kind, message] as const))(
   },
 );
 
+it("a receiver limits the time that it must echo", () => {
+  const heads = { ...MESSAGES[0]!, sentAt: 9e12 } as Message;
+  expect(decodeMessage(encodeMessage(heads), 3)).toEqual({ ...heads, sentAt: 2 ** 42 });
+});
+
 it("a commit point is read as it was written", () => {
   const point: CommitPoint = {
     index: 7,

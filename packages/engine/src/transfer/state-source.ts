@@ -3,6 +3,7 @@
 //   waiting for the next step of the log ──► serving pages and chunks ──► released: keeps only the blocks ──► ended
 //
 // A lease outlives its link, so that a receiver can continue after its own restart. Only progress extends a lease.
+// The source cannot check reported progress, so the bytes that it has read also limit the lease.
 import type { CommitIndex, MemberNumber, Millis } from "@quorate/core";
 import type { CollectorPorts } from "../epochs/attestations.ts";
 import {
@@ -37,6 +38,8 @@ const SNAPSHOT_BURST_MS: Millis = 1500;
 /** Further replicas that are no members are refused. */
 const SNAPSHOTS_MAX = 16;
 const RESUMPTIONS_MAX = 2;
+/** A lease keeps its snapshot for at most so long, plus a millisecond for each byte of progress that the source has read. */
+const UNPAID_MS_MAX: Millis = 3_600_000;
 /** A turn scans about so many bytes. Against the rate, they count a quarter. */
 const SCAN_BYTES = 1024 * 1024;
 const SCAN_WEIGHT = 0.25;
@@ -73,6 +76,8 @@ interface Lease {
   readonly epoch: number;
   readonly openedAt: Millis;
   until: Millis;
+  /** No progress extends the lease beyond this time. */
+  untilMax: Millis;
   resumptions: number;
   /** The lease ends when the log has grown to so many bytes. */
   logBytesMax: number;
@@ -274,7 +279,11 @@ export class StateSource<T extends Ticket> {
     const snapshot = machine.snapshot();
     const cursor = (): Cursor => ({ reader: new SnapshotReader(snapshot), reached: FIRST_PLACE });
     const opened = { snapshot, scan: cursor(), send: cursor(), page: undefined, requests: [], isPageNext: true };
-    const limits = { until: now + replayMs(0), logBytesMax: this.logBytes + tuning.retainedBytesMax };
+    const limits = {
+      until: now + replayMs(0),
+      untilMax: now + UNPAID_MS_MAX,
+      logBytesMax: this.logBytes + tuning.retainedBytesMax,
+    };
     this.#leases.set(peer, { id, claim, epoch, openedAt: now, opened, resumptions: 0, ...limits });
     mark("snapshot-served", { member: peer, commit: claim.last });
   }
@@ -320,11 +329,12 @@ export class StateSource<T extends Ticket> {
 
   #read(lease: Lease, cursor: Cursor, from: Place, size: number, now: Millis): Uint8Array {
     const bytes = cursor.reader.read(from, size);
-    if (cursor.reached === undefined || isBefore(from, cursor.reached)) return bytes;
+    if (size === 0 || cursor.reached === undefined || isBefore(from, cursor.reached)) return bytes;
     cursor.reached = cursor.reader.place;
     // A large state takes long to copy, and the log grows meanwhile.
     lease.logBytesMax += bytes.length;
-    lease.until = now + replayMs(now - lease.openedAt);
+    lease.untilMax += bytes.length;
+    extend(lease, now);
     return bytes;
   }
 
@@ -332,12 +342,16 @@ export class StateSource<T extends Ticket> {
   #noteProgress(lease: Lease, cursor: Cursor, place: Place, now: Millis): void {
     if (cursor.reached === undefined || !isBefore(cursor.reached, place)) return;
     cursor.reached = place;
-    lease.until = now + replayMs(now - lease.openedAt);
+    extend(lease, now);
   }
 }
 
 const hasRequests = ({ opened }: Lease): boolean =>
   opened !== undefined && (opened.page !== undefined || opened.requests.length > 0);
+
+function extend(lease: Lease, now: Millis): void {
+  lease.until = Math.min(lease.untilMax, now + replayMs(now - lease.openedAt));
+}
 
 function forgetRequests(opened: Opened): void {
   opened.page = undefined;
