@@ -71,7 +71,11 @@ export function getCommands(exchange: Exchange): void {
 
 function ownFigures(exchange: Exchange): FiguresReport {
   const figures = exchange.server.instruments.figures(exchange.queryWhole("after", 0) ?? 0);
-  if (figures === undefined) throw problem("NOQUORUM", "the replica is still starting; try again in a moment");
+  if (figures === undefined)
+    throw problem(
+      "NOQUORUM",
+      "the replica is still starting, or belongs to a cluster in one process, which has no figures",
+    );
   return figures;
 }
 
