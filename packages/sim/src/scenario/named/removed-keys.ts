@@ -7,6 +7,7 @@ import {
   FOLLOW,
   type Frame,
   isSupervisorFrame,
+  NO_OFFER,
   OFFER,
   PAGE,
   POSITION,
@@ -22,12 +23,13 @@ import { expectThat, when } from "./expect.ts";
 const [THIEF, B, C, D, E] = [0, 1, 2, 3, 4];
 const REMOVAL: TimedFault = { at: 100, fault: { verb: "change", change: "remove", member: THIEF } };
 
-/** From its removal on, only the script speaks for the thief. Returns the function that sends its frames. */
+/** From the End of its last epoch on, only the script speaks for the thief. Returns the function that sends its frames. */
 function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Frame) => void) {
   const { network } = run.world;
   const own = new WeakSet<Uint8Array>();
   network.tamper = (bytes, from, to) => {
-    if ((from !== THIEF && to !== THIEF) || own.has(bytes) || run.nemesis.operator.roster.epoch === 0) return bytes;
+    if ((from !== THIEF && to !== THIEF) || own.has(bytes) || run.world.replicas[B]!.disk.ends.length === 0)
+      return bytes;
     if (to === THIEF && isSupervisorFrame(bytes)) received(from, decodeFrame(bytes)!);
     return undefined;
   };
@@ -61,6 +63,7 @@ function endlessCopy(name: string, victim: MemberNumber, faults: readonly TimedF
       const { ends } = run.world.replicas[B]!.disk;
       const source = new ScriptedSource(() => endlessState(ends[0]!));
       const send = steal(run, (from, frame) => {
+        if (frame.kind === FOLLOW) send(from, { kind: NO_OFFER, id: frame.id, isGone: true, ageMs: 0 });
         const answer = source.answer(from, frame, toyKey(THIEF, 0), 1);
         if (answer !== undefined) run.after(answer.kind === TARGET ? 0 : 100, () => send(from, answer));
         if (answer?.kind === PAGE) run.note("pages", 1);
