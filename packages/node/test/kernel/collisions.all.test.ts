@@ -1,9 +1,9 @@
 // A client can give any number of keys one hash. The work that walks over the keys of a database must still advance in small steps.
 import { readFileSync } from "node:fs";
 import { cursorOf, MemoryStore } from "@quorate/machine";
+import { searchModule } from "@quorate/search/module";
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
-import { searchModule } from "../../../../services/search/src/module/index.ts";
 
 const COUNT = 2 ** 15;
 

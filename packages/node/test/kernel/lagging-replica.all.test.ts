@@ -1,15 +1,15 @@
 // A replica that is behind still lets in a client that an acknowledged commit shuts out. No interface may then read or write for it.
+import { etcdService } from "@quorate/etcd";
+import { etcdModule } from "@quorate/etcd/module";
+import { httpService } from "@quorate/http";
+import { redisService } from "@quorate/redis";
 import { tokenHash } from "@quorate/server";
 import { atEnd, RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import { describe, expect, it } from "vitest";
-import { etcdModule } from "../../../../services/etcd/src/module/index.ts";
-import { startEtcdServer } from "../../../../services/etcd/src/server/etcd-server.ts";
 import { TestClient } from "../../../../services/etcd/test/client.ts";
-import { startHttpServer } from "../../../../services/http/src/http-server.ts";
-import { startRedisServer } from "../../../../services/redis/src/server/redis-server.ts";
 
 const [OLD, NEW] = ["o", "n"].map((letter) => letter.repeat(32)) as [string, string];
 const ROOT = `USER.SET root TOKENHASH ${tokenHash("r".repeat(32))} +@all`;
@@ -19,7 +19,9 @@ const SECRET = "the-secret";
 async function open(lines: readonly string[]) {
   const replica = createSoloReplica({ modules: [etcdModule] });
   const host = testHost(replica, { access: createTestAccess(replica) });
-  const servers = [await startRedisServer(host), await startHttpServer(host), await startEtcdServer(host)] as const;
+  const servers = await Promise.all(
+    [redisService, httpService(), etcdService].map(({ server }) => server!.start({ ...host, settings: {} })),
+  );
   atEnd(async () => {
     for (const server of servers) await server.close();
     await replica.close();
