@@ -24,6 +24,7 @@ import { JSON_HELP, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./base/o
 import { columns } from "./base/text.ts";
 import {
   checkPorts,
+  describeLost,
   flagsOf,
   type LocalClusterFiles,
   type LocalMember,
@@ -94,6 +95,7 @@ Processes:
   Each replica is a process. DIR/r1/ holds the configuration, key, data and log.jsonl of replica r1.
   If a replica's process ends, it restarts after three seconds. With --no-restart, start it yourself:
   quorate start --config DIR/r3/quorate.yaml
+  A replica whose folder is gone stays down, as a lost machine does.
   The page Members of the console adds, replaces and removes replicas.
   Ctrl-C stops all replicas in order; a second Ctrl-C kills them. No replica outlives this process.
 
@@ -118,12 +120,10 @@ Examples:
             : await servicesWithCandidates(ledger, options.candidates, options.replicas);
         const cluster = await openLocalCluster({ ...options, directory, services: withChainId(services, chainId) });
         await checkPorts(cluster.members);
+        const command = commandName(context.env);
+        for (const member of cluster.lost) context.stderr(`quorate: ${describeLost(member, command)}\n`);
         const show = (running: RunningCluster) =>
-          context.stdout(
-            json
-              ? toJson(cluster, running)
-              : printCluster(cluster, { ...running, isTemporary, command: commandName(context.env) }),
-          );
+          context.stdout(json ? toJson(cluster, running) : printCluster(cluster, { ...running, isTemporary, command }));
         if (inProcess) await runInProcess(cluster, { io: context, stop, show });
         else await new Supervisor(cluster, { context, stop, restart }).run(show);
       } finally {

@@ -1,6 +1,6 @@
 // `quorate local` with real processes. The first test is the default cluster test of the whole repository.
 import type { ChildProcess } from "node:child_process";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import {
@@ -194,6 +194,36 @@ describe.runIf(atScale("all"))("the processes of quorate local", () => {
     replica.signal("SIGTERM");
     expect(await replica.code).toBe(0);
     await endProcess(local.process);
+  });
+
+  it.for(["before", "after"])("serve on if a folder is lost %s its process ends, also after a stop", async (when) => {
+    const flags = ["--dir", join(temporaryDirectory("local"), "cluster"), ...(await ports(3))];
+    const first = await startLocal("--replicas", "3", ...flags);
+    const { directory, members } = await first.shown();
+    const lose = () => renameSync(join(directory, "r3"), join(directory, "../lost"));
+    if (when === "before") lose();
+    process.kill(members[2]!.pid, "SIGKILL");
+    await waitUntil(() => first.errors().includes("exited"), first.errors, 60_000);
+    if (when === "after") {
+      lose();
+      // On a slow machine, the replica may have started again meanwhile.
+      first.process.stderr!.on("data", () => {
+        const pid = /restarted \(process (\d+)\)\n$/.exec(first.errors())?.[1];
+        if (pid !== undefined && isAlive(Number(pid))) process.kill(Number(pid), "SIGKILL");
+      });
+    }
+    const message = /r3 stays down, because .*r3 is gone; .* member replace r3/;
+    await waitUntil(() => message.test(first.errors()), first.errors, 60_000);
+    expect(await redis(members[0]!, "SET", "a", "1")).toBe("OK");
+    await endProcess(first.process);
+    expect(first.process.exitCode).toBe(0);
+
+    const second = await startLocal(...flags);
+    const again = await second.shown();
+    expect(again.members.map(({ name }) => name)).toEqual(["r1", "r2"]);
+    await waitUntil(() => message.test(second.errors()), second.errors);
+    expect(await redis(again.members[1]!, "GET", "a")).toBe('"1"');
+    await endProcess(second.process);
   });
 
   it("are not restarted if one refuses to run: its exit code is that of the command", async () => {

@@ -29,6 +29,8 @@ export interface LocalClusterFiles extends LocalClusterRequest {
   readonly genesis: Genesis;
   /** The replicas that have a folder and were not removed. */
   readonly members: readonly LocalMember[];
+  /** The members of the genesis whose folder is gone. They may have been removed since. */
+  readonly lost: readonly LocalMember[];
   /** No folder `rN` with N from this number on exists. */
   readonly freePlace: number;
   readonly isExisting: boolean;
@@ -61,14 +63,17 @@ export async function openLocalCluster(request: LocalClusterRequest): Promise<Lo
     .filter((name) => first.every((member) => member.name !== name) && readProgress(join(directory, name))?.isJoined)
     .sort((a, b) => placeOf(a) - placeOf(b))
     .map((name) => localMember(request, name, placeOf(name)));
-  const members = [...first, ...joined].filter(({ folder }) => !existsSync(join(folder, REMOVED_FILE)));
+  const lost = first.filter(isLost);
+  const members = [...first, ...joined].filter(
+    (member) => !lost.includes(member) && !existsSync(join(member.folder, REMOVED_FILE)),
+  );
   if (isExisting) checkRequest(genesis, members.length, request);
   if (members.length === 0) {
-    const what = "all replicas in the directory were removed from the cluster; name another --dir";
+    const what = "all replicas in the directory were removed from the cluster, or have no folder; name another --dir";
     throw new ConfigProblems([{ key: "", where: directory, what }]);
   }
   const freePlace = Math.max(first.length, ...folders.map(placeOf)) + 1;
-  return { ...request, genesis, members, freePlace, isExisting };
+  return { ...request, genesis, members, lost, freePlace, isExisting };
 }
 
 /** N for the name `rN`, and 0 for other names. */
@@ -88,9 +93,14 @@ export function localMember(request: LocalClusterRequest, name: string, place: n
 }
 
 /** Later starts of the cluster omit the replica. Its files stay. */
-export function markRemoved({ folder }: LocalMember): void {
-  writeFileSync(join(folder, REMOVED_FILE), "This replica was removed from the cluster.\n");
+export function markRemoved(member: LocalMember): void {
+  if (!isLost(member)) writeFileSync(join(member.folder, REMOVED_FILE), "This replica was removed from the cluster.\n");
 }
+
+export const isLost = ({ folder }: LocalMember): boolean => !existsSync(folder);
+
+export const describeLost = ({ folder, name }: LocalMember, command: string): string =>
+  `${name} stays down, because ${folder} is gone; if it is still a member, run: ${command} member replace ${name}`;
 
 /** The settings that a replica receives as flags, by key. */
 export function flagsOf(

@@ -1,9 +1,10 @@
 // Runs each replica of a local cluster as a process and restarts those that end.
 //
 // No replica outlives this process: each one has an IPC channel to it and stops when the channel closes
-// (start/run-replica.ts). A replica that refuses to run (configuration, corruption, directory in use) is not restarted.
+// (start/run-replica.ts). A replica that refuses to run (configuration, corruption, directory in use) is not restarted,
+// nor is one whose folder is gone.
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, mkdirSync, openSync, readFileSync, renameSync, statSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, statSync } from "node:fs";
 import type { FaultBounds } from "@quorate/core";
 import { NO_LINK_FAULTS, printDuration } from "@quorate/replica";
 import { flagOf } from "../../config/settings.ts";
@@ -12,7 +13,9 @@ import { type Context, commandName } from "../base/io.ts";
 import type { CancelMessage, ClusterMessage, FaultMessage, JoinMessage } from "../start/local-faults.ts";
 import type { ReplicaMessage } from "../start/run-replica.ts";
 import {
+  describeLost,
   flagsOf,
+  isLost,
   type LocalClusterFiles,
   type LocalMember,
   localMember,
@@ -191,16 +194,15 @@ export class Supervisor {
 
   #start(child: Child): void {
     const { member, token } = child;
-    const { config, folder, log } = member;
+    const { config, folder } = member;
+    const output = this.#openLog(child);
+    if (output === undefined) return;
     const flags = flagsOf(member, { ...this.#cluster, members: this.#members });
     const verb = token === undefined ? ["start", "--config", config] : ["join", token, "--dir", folder];
     const [program = "", ...words] = this.#context.host?.self ?? [];
     const settings = [...flags].flatMap(([key, value]) => [`--${flagOf(key)}`, value]);
     // Settings in this process's environment would apply to every replica.
     const env = Object.fromEntries(Object.entries(this.#context.env).filter(([name]) => !name.startsWith("QUORATE_")));
-    // The log of the time before the last start stays as well.
-    if ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) > LOG_BYTES_MAX) renameSync(log, `${log}.old`);
-    const output = openSync(log, "a", 0o600);
     const started = spawn(program, [...words, ...verb, ...settings], {
       stdio: ["ignore", output, output, "ipc"],
       env,
@@ -223,6 +225,29 @@ export class Supervisor {
     started.once("error", (error) => this.#ended(child, started, error.message));
     // Unlike `exit`, `close` follows the last message.
     started.once("close", (code, signal) => this.#ended(child, started, code ?? signal ?? "unknown"));
+  }
+
+  /** Reports a failure, and then returns undefined. */
+  #openLog({ member }: Child): number | undefined {
+    const { log, name } = member;
+    try {
+      // The log of the time before the last start stays as well.
+      if ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) > LOG_BYTES_MAX) renameSync(log, `${log}.old`);
+      return openSync(log, "a", 0o600);
+    } catch (error) {
+      const message = isLost(member)
+        ? describeLost(member, commandName(this.#context.env))
+        : `${name} cannot start: ${(error as Error).message}`;
+      this.#refuse("failed", message);
+      return undefined;
+    }
+  }
+
+  /** A replica that cannot run ends the command, unless the cluster is up. */
+  #refuse(code: string, message: string): void {
+    if (this.#isUp) this.#report(message);
+    else this.#failure ??= new ReplicaFailure(code, message);
+    this.#changed();
   }
 
   #add({ member: name, token }: JoinMessage): void {
@@ -306,10 +331,12 @@ export class Supervisor {
     const exit = `${member.name} (process ${pid ?? "-"}) exited ${how} after ${printDuration(runMs)}${error}`;
     const command = commandName(this.#context.env);
     const refusal = typeof cause === "number" ? REFUSALS.get(cause) : undefined;
+    if (isLost(member)) {
+      this.#refuse("failed", `${exit}; ${describeLost(member, command)}`);
+      return;
+    }
     if (refusal !== undefined) {
-      const message = `${exit}; ${refusal.remedy(member, command)}`;
-      if (this.#isUp) this.#report(message);
-      else this.#failure ??= new ReplicaFailure(refusal.code, message);
+      this.#refuse(refusal.code, `${exit}; ${refusal.remedy(member, command)}`);
       return;
     }
     if (!this.#restart) {
@@ -320,7 +347,7 @@ export class Supervisor {
     this.#report(`${exit}; restarting in ${printDuration(child.restartMs)}`);
     child.timer = setTimeout(() => {
       this.#start(child);
-      this.#report(`${member.name} restarted (process ${child.process?.pid ?? "-"})`);
+      if (child.process !== undefined) this.#report(`${member.name} restarted (process ${child.process.pid ?? "-"})`);
     }, child.restartMs);
     child.restartMs = Math.min(RESTART_MS_MAX, child.restartMs * 2);
   }
@@ -349,6 +376,7 @@ export class Supervisor {
 
 /** The last error in a replica's log, after a colon; empty if there is none. */
 function lastError(path: string): string {
+  if (!existsSync(path)) return "";
   const lines = readFileSync(path, "utf8").trimEnd().split("\n").slice(-20);
   const at = lines.findLastIndex((line) => line.startsWith("quorate: ") || line.includes('"level":"error"'));
   const line = lines[at];
