@@ -30,6 +30,7 @@ import { UsageError } from "./base/exit-code.ts";
 import type { Context } from "./base/io.ts";
 import { text } from "./base/options.ts";
 import { Remote } from "./base/remote.ts";
+import { printSize } from "./base/text.ts";
 import { keysOf, withKeyOptions, withoutSettings } from "./encryption.ts";
 import { TOKEN_HELP, URL_HELP, USER_HELP } from "./remote-commands.ts";
 
@@ -153,11 +154,11 @@ function describeState(state: StoppedState): string {
 
 /** Checks a backup, and describes it. */
 async function check(path: string, keys: EncryptionKeys | undefined): Promise<string> {
-  const size = `${(statSync(path).size / 2 ** 20).toFixed(1)} MiB`;
+  const size = printSize(statSync(path).size);
   const id = backupKeyId(path);
   const encryption = id === undefined ? "" : `, encrypted with the key ${id}`;
   if (id !== undefined) await checkEncryptedBackup(path);
   if (id !== undefined && keys === undefined) return `${size}${encryption}; complete, but not decrypted`;
   const { facts } = await checkBackup(path, keys);
-  return `${size}, commit ${facts.index} of cluster ${facts.cluster}, ${facts.time}${encryption}`;
+  return `intact, ${size}, commit ${facts.index} of cluster ${facts.cluster}, ${facts.time}${encryption}`;
 }

@@ -19,7 +19,7 @@ import {
 import { isMemberName } from "../config/settings.ts";
 import { SERVERS, type ServerFlags, serversWith } from "../services/services.ts";
 import { UsageError } from "./base/exit-code.ts";
-import type { Context } from "./base/io.ts";
+import { type Context, commandName } from "./base/io.ts";
 import { servicesWithLedger } from "./base/ledger-option.ts";
 import {
   JSON_HELP,
@@ -31,9 +31,10 @@ import {
   valueMib,
   wholeNumber,
 } from "./base/options.ts";
-import { memberColumns } from "./base/text.ts";
+import { memberColumns, printSize } from "./base/text.ts";
 import { hostName, userName } from "./certificate.ts";
 import { keySourceOf, withKeyOptions } from "./encryption.ts";
+import { PEER_PORT } from "./local/cluster-files.ts";
 
 const namesOf = (flags: ServerFlags): readonly string[] => serversWith(flags).map(({ name }) => name);
 
@@ -111,7 +112,7 @@ Example:
         throw new UsageError(
           "the backup has users, but no administrator with a key, which Byzantine mode needs; add --secure",
         );
-      context.stderr(`${path}: ${(bytes / 2 ** 20).toFixed(1)} MiB of ${facts.time}\n`);
+      context.stderr(`${path}: ${printSize(bytes)} of ${facts.time}\n`);
       await createCluster(options, context, {
         backup: { ...facts, path, hash },
         services: facts.services,
@@ -184,6 +185,21 @@ async function createCluster(
     context.stdout(`${JSON.stringify({ clusterId, directory, members: written, ...files })}\n`);
     return;
   }
+  // `quorate local` sets the addresses itself, so it fits only members that already have those.
+  const isLocal =
+    secure === undefined &&
+    members.every(({ peer }, index) => printAddress(peer) === `127.0.0.1:${PEER_PORT + index + 1}`);
+  const start = isLocal
+    ? [
+        "Start all members on this machine:",
+        `  ${commandName(context.env)} local --dir ${shellWord(directory)}${options.etcd ? " --etcd" : ""}`,
+      ]
+    : [
+        "Copy each folder to the machine of its member, keep the mode of the key, and delete the folder here:",
+        ...members.map(({ name }) => `  ${directory}/${name}`),
+        "Then start each member:",
+        `  quorate start --config ${CONFIG_FILE}`,
+      ];
   const lines = [
     `cluster ${clusterId}: ${members.length} members, ${printTolerance(members, fault)}`,
     "",
@@ -199,10 +215,7 @@ async function createCluster(
       stakeWords(members).isWeighted,
     ),
     "",
-    "Copy each folder to the machine of its member, keep the mode of the key, and delete the folder here:",
-    ...members.map(({ name }) => `  ${directory}/${name}`),
-    "Then start each member:",
-    `  quorate start --config ${CONFIG_FILE}`,
+    ...start,
     ...(files === undefined ? [] : connectLines(members[0]!, directory, files)),
     "",
   ];
@@ -219,6 +232,8 @@ function secureOptions({
   return undefined;
 }
 
+const shellWord = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);
+
 function connectLines(
   { name, peer: { host }, servers }: NewMember,
   directory: string,
@@ -229,18 +244,17 @@ function connectLines(
     tokenFile = "",
   }: Readonly<Record<"admin" | "caFile", string> & { keyFile?: string; tokenFile?: string }>,
 ): readonly string[] {
-  const word = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);
   const url = `https://${printAddress({ host, port: servers["http"]!.port })}`;
   if (keyFile !== undefined)
     return [
       `When a quorum runs, connect as the administrator ${admin}, and give each member a user for its Redis programs:`,
-      `  export QUORATE_URL=${word(url)} QUORATE_CACERT=${word(caFile)} QUORATE_USER=${admin} QUORATE_USER_KEY=${word(keyFile)}`,
+      `  export QUORATE_URL=${shellWord(url)} QUORATE_CACERT=${shellWord(caFile)} QUORATE_USER=${admin} QUORATE_USER_KEY=${shellWord(keyFile)}`,
       `  quorate call USER.SET ${name}-app MEMBER ${name} PASSWORD SECRET +@read +@write -@dangerous`,
       `Keep ${ADMIN_KEY_FILE} and ${AUTHORITY_FILES}.key of ${directory} secret, and give them to no member.`,
     ];
   return [
     `When a quorum runs, connect as the administrator ${admin}:`,
-    `  export QUORATE_URL=${word(url)} QUORATE_CACERT=${word(caFile)} QUORATE_TOKEN="$(cat ${word(tokenFile)})"`,
+    `  export QUORATE_URL=${shellWord(url)} QUORATE_CACERT=${shellWord(caFile)} QUORATE_TOKEN="$(cat ${shellWord(tokenFile)})"`,
     "  quorate status",
     `  REDISCLI_AUTH="$QUORATE_TOKEN" redis-cli --tls --cacert "$QUORATE_CACERT" -h ${host} -p ${servers["redis"]!.port} PING`,
     `Keep ${TOKEN_FILE} and ${AUTHORITY_FILES}.key of ${directory} secret: each gives full access. No member needs them.`,

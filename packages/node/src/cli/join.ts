@@ -17,7 +17,7 @@ export function addJoin(program: Command, context: Context): void {
   const command = program
     .command("join")
     .description("run a new replica that joins a cluster with a token")
-    .argument("<token>", "the last line of quorate member add or quorate member replace", text)
+    .argument("<token>", "the last line of quorate member add or quorate member replace")
     .requiredOption("--dir <dir>", "folder for the key, the configuration and the data of the new member", text)
     .option("--address <host:port>", "where the other members reach this one (default: see below)", hostAndPort)
     .addHelpText(
@@ -37,6 +37,8 @@ Examples:
     );
   const flagsOf = addSettingOptions(command, FIXED);
   command.action(async (word, options) => {
+    if (word === "")
+      throw new UsageError("the token is empty; if quorate member add or replace failed, repeat it first");
     const token = parseJoinToken(word.trim());
     if (token === undefined)
       throw new UsageError("the token is incomplete; copy the whole last line of quorate member add or replace");

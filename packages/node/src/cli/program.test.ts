@@ -56,6 +56,7 @@ describe("a wrong command line", () => {
     [["plan", "3"], "too many arguments"],
     [["start", "--config", "--schema"], "--config"],
     [["call"], "word"],
+    [["join", "", "--dir", "r6"], "if quorate member add or replace failed"],
   ])("%j exits 2, names %j and the help", async (argv, message) => {
     const { code, stdout, stderr } = await run(...argv);
     expect(code).toBe(EXIT.usage);

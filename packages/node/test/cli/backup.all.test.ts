@@ -23,7 +23,7 @@ it("a new cluster starts with the content of a backup, also of one made from the
   expect(made.stdout).toContain("commit");
   await expect(quorate("backup", file, "--url", before.httpUrl(1))).rejects.toThrow("exists");
   await expect(quorate("backup", join(`${file}s`, "a"), "--url", before.httpUrl(1))).rejects.toThrow("create it");
-  expect((await quorate("backup", "verify", file)).stdout).toContain(file);
+  expect((await quorate("backup", "verify", file)).stdout.replace(file, "")).toMatch(/^: intact, [1-9]\d* KiB, commit/);
 
   // Two disks are lost; the third is copied.
   for (const member of [0, 1, 2]) await before.stop(member);

@@ -50,6 +50,15 @@ describe("quorate init", () => {
     expect([await mibAfter("same"), await mibAfter("other", "--value-mib", "16")]).toEqual([32, 16]);
   });
 
+  it("names quorate local only for members that have its addresses", async () => {
+    const init = async (members: string, ...flags: string[]) =>
+      (await run("init", "--members", members, "--dir", join(fresh(), "cluster"), ...flags)).stdout;
+    const local = "r1=127.0.0.1:9001,r2=127.0.0.1:9002";
+    expect(await init(local)).toMatch(/on this machine:\n {2}quorate local --dir \S+cluster'?\n/);
+    for (const other of [init(THREE), init("a=127.0.0.1:9005"), init(local, "--secure")])
+      expect(await other).toContain("Copy each folder");
+  });
+
   it("creates a complete folder for each member", async () => {
     const dir = join(fresh(), "cluster");
     const { code, stdout } = await run("init", "--members", THREE, "--stakes", "2,1,1", "--dir", dir, "--json");

@@ -24,3 +24,8 @@ export function counted(count: number, noun: string): string {
 export function printTime(unixMs: number): string {
   return `${new Date(unixMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 }
+
+/** `12 KiB`, `1.5 MiB`. */
+export function printSize(bytes: number): string {
+  return bytes < 2 ** 20 ? `${Math.ceil(bytes / 2 ** 10)} KiB` : `${(bytes / 2 ** 20).toFixed(1)} MiB`;
+}
