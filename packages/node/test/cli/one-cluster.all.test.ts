@@ -1,7 +1,7 @@
 // Goes from page to page on one cluster, in one terminal. So each page must work after the keys, users and changes of the
 // pages before it. Only ports are replaced; `scripts/first-hour.all.test.ts` runs the installations and the kills.
 import { spawnSync } from "node:child_process";
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
@@ -9,6 +9,7 @@ import { blocksOf, consoleExamples, outputPattern } from "./console-examples.ts"
 import { openShell, readPage } from "./page-shell.ts";
 
 const hasRedisCli = spawnSync("redis-cli", ["--version"]).status === 0;
+const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const POLL = { timeout: 120_000, interval: 500 };
 /** The ports of replica i on the pages. */
 const PORT = /\b([789]00)([1-4])\b/g;
@@ -34,6 +35,7 @@ async function openTerminal() {
 
   return {
     run,
+    directory: shell.directory,
 
     /** Runs the lines of the `console` blocks, and compares their output. */
     async follow(text: string): Promise<void> {
@@ -74,13 +76,13 @@ it.runIf(hasRedisCli)(
   "one cluster gets a lock, a user and a new member, is restored, and then takes a vote and a contract",
   { timeout: 900_000 },
   async () => {
-    const { follow, join, makeProject, run, start } = await openTerminal();
-    const ledger = readPage("docs/ledger.md");
-    const [, flags] = /to try the other guides on it, add `(.*?)`/.exec(ledger)!;
-    const first = await start(`${blocksOf(ledger)[0]} ${flags}`);
+    const { directory, follow, join, makeProject, run, start } = await openTerminal();
+    const [readme, gettingStarted] = [readPage("README.md"), readPage("docs/getting-started.md")];
+    const [sentence, command] = /To follow all guides on one cluster, start it with `(.*?)`/.exec(readme)!;
+    expect(gettingStarted).toContain(sentence);
+    const first = await start(command!);
 
-    await follow(readPage("README.md"));
-    const gettingStarted = readPage("docs/getting-started.md");
+    await follow(readme);
     await follow(gettingStarted);
     makeProject("shop", "redis", [["shop.mjs", blocksOf(gettingStarted, "js")[0]!]]);
     const seats = (await run(blocksOf(gettingStarted)[2]!, "shop")).match(/\d+(?= seats)/g)!.map(Number);
@@ -93,20 +95,38 @@ it.runIf(hasRedisCli)(
     await follow(users);
     expect(await run(blocksOf(users)[0]!)).toContain("quorum");
 
+    // The machine of r4 is lost.
+    const [, pid] = /^ +r4 .* (\d+)$/m.exec(first.output())!;
+    const [, data] = /Data and logs: (\S+)/.exec(first.output())!;
+    await run(`mv ${data}/r4 ${data}/lost\nkill -9 ${pid}`);
+    await expect.poll(first.output, POLL).toContain("r4 stays down");
     const joined = await join(blocksOf(readPage("docs/members.md"))[0]!);
     await expect.poll(() => run("quorate member list"), POLL).toMatch(/r3 +up.*\n +r6 +up/);
 
     const [backUp, , restore] = blocksOf(readPage("docs/backup.md"));
     await run(backUp!);
-    await Promise.all([first.stop(), joined.stop()]);
     const [create, startRestored] = restore!.split("\n");
     await run(create!);
+    await Promise.all([first.stop(), joined.stop()]);
     await start(startRestored!);
     expect(await run("redis-cli -p 7002 MGET stock room cart:1")).toBe("9\ntidy\ntea");
+    expect(await run(/`(quorate call GET .*?)`/.exec(readPage("docs/backup.md"))![1]!)).toBe('"hello"');
 
     // Only a cluster with users has an opener to show.
     await follow(sectionOf("docs/votes.md", "Approve something").replace("  on approval", "  opener        root\n$&"));
 
+    const [, createVoter, password] = /`(USER.SET ann PASSWORD (\S+) .*?)`/.exec(readPage("docs/votes.md"))!;
+    await run(`quorate call ${createVoter}\nID=$(redis-cli -p 7001 VOTE.OPEN release "ship 1.6" 3600000)`);
+    expect(await run(`redis-cli -p 7002 --user ann --pass ${password} --no-auth-warning VOTE.CAST $ID ann yes`)).toBe(
+      "open",
+    );
+
+    // In a clone, these files have keys and data. The pages make the projects outside the clone.
+    const made = readdirSync(directory).filter((name) => !["shop", "variables"].includes(name));
+    const ignored = spawnSync("git", ["check-ignore", ...made], { cwd: ROOT, encoding: "utf8" }).stdout;
+    expect(ignored.trim().split("\n")).toEqual(made);
+
+    const ledger = readPage("docs/ledger.md");
     const files = [...blocksOf(ledger, "solidity"), ...blocksOf(ledger, "js")];
     makeProject(
       "token",
