@@ -103,6 +103,13 @@ module.exports = {
       },
     },
     {
+      name: "sources-stay-in-src",
+      comment: "The build compiles only the folder src of a package.",
+      severity: "error",
+      from: { path: "^(packages|services)/([^/]+)/src/", pathNot: "\\.test\\.ts$|^packages/test-kit/" },
+      to: { pathNot: "^$1/$2/src/", dependencyTypes: ["local"], dependencyTypesNot: ["aliased"] },
+    },
+    {
       name: "no-orphans",
       severity: "error",
       from: { orphan: true, pathNot: "(\\.test|\\.d|bin|index)\\.ts$" },

@@ -7,6 +7,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { isDeepStrictEqual } from "node:util";
 import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
@@ -22,7 +23,8 @@ const tool = (name, ...args) => [process.execPath, join(root, TOOLS, "node_modul
 const CONTRACTS = "services/ledger/contracts";
 /** The folder with the generator of the website. */
 const SITE = "site";
-const tsc = (project) => tool("typescript/bin/tsc", "-p", project, "--noEmit");
+/** Each further checker would compute the shared types again. */
+const tsc = (project) => tool("typescript/bin/tsc", "-p", project, "--noEmit", "--checkers", "1");
 
 const tasks = {
   quorate: () => bundled("node"),
@@ -57,10 +59,10 @@ const tasks = {
   bench: () => [node("--expose-gc", join(root, "bench/run.ts"), ...rest)],
   "bench:diff": () => [node(join(root, "bench/diff.ts"), ...rest)],
   site: () => [node(join(root, SITE, "build.mjs"), ...rest)],
+  // The longest steps come first, so that both cores work until the end.
   check: () => [
-    ...workspacesOf(root).map(({ folder }) => tsc(`${folder}/tsconfig.json`)),
-    tsc("tsconfig.tests.json"),
     tool("@biomejs/biome/bin/biome", "ci", "--error-on-warnings"),
+    tsc("tsconfig.tests.json"),
     tool(
       "dependency-cruiser/bin/dependency-cruise.mjs",
       "--config",
@@ -70,6 +72,11 @@ const tasks = {
       "bench",
     ),
     tool("knip/bin/knip.js"),
+    tsc("tsconfig.sources.json"),
+    ...workspacesOf(root)
+      .map(({ folder }) => `${folder}/tsconfig.json`)
+      .filter(hasOwnOptions)
+      .map(tsc),
   ],
   fix: () => [tool("@biomejs/biome/bin/biome", "check", "--write")],
 };
@@ -103,6 +110,16 @@ const needs = {
     ...(LEDGER_EXAMPLES.get(rest[0]) ?? []),
   ],
 };
+
+/** The compiler also checks all that a project imports. So tsconfig.sources.json checks the packages with its options at once. */
+function hasOwnOptions(project) {
+  const {
+    rootDir: _rootDir,
+    outDir: _outDir,
+    ...options
+  } = JSON.parse(readFileSync(join(root, project), "utf8")).compilerOptions;
+  return !isDeepStrictEqual(options, { types: ["node"] });
+}
 
 /** Prints the title of each example's page. */
 function listExamples(names) {

@@ -10,14 +10,14 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const CRUISER = join(root, "scripts/node_modules/dependency-cruiser/bin/dependency-cruise.mjs");
 const CONFIG = ".dependency-cruiser.cjs";
 
-/** The broken rules if the file `from` imports the package in the folder `to` by its name. */
-function brokenRules(from: string, to: string): readonly string[] {
+/** The broken rules if the file `from` imports the package in the folder `to` by its name, or by a path. */
+function brokenRules(from: string, to: string, path = "other"): readonly string[] {
   const cwd = temporaryDirectory("imports");
   const write = (path: string, text: string): void => {
     mkdirSync(dirname(join(cwd, path)), { recursive: true });
     writeFileSync(join(cwd, path), text);
   };
-  write(from, 'import "other";\n');
+  write(from, `import "${path}";\n`);
   write(`${to}/src/index.ts`, "export {};\n");
   write(`${to}/package.json`, JSON.stringify({ name: "other", exports: "./src/index.ts" }));
   mkdirSync(join(cwd, "node_modules"));
@@ -36,4 +36,9 @@ it.each([
   ["packages/machine/src/index.ts", "services/b", ["the-kernel-knows-no-service"]],
 ])("an import in %s of %s breaks the rules %j", (from, to, rules) => {
   expect(brokenRules(from, to)).toEqual(rules);
+});
+
+it("a source file may not import a path outside of its folder src", () => {
+  const path = "../test/src/index.ts";
+  expect(brokenRules("packages/node/src/a.ts", "packages/node/test", path)).toEqual(["sources-stay-in-src"]);
 });
