@@ -43,6 +43,7 @@ const tasks = {
   "test:kubernetes": () => [["bash", join(root, "deploy/test/run.sh"), "kubernetes"]],
   "test:compose": () => [["bash", join(root, "deploy/test/run.sh"), "compose"]],
   build: () => [node(join(root, "scripts/build.ts"))],
+  "level:keep": () => [node(join(root, "scripts/release/keep-level.ts"))],
   release: () => [node(join(root, "scripts/release/prepare.ts"), ...rest)],
   "release:publish": () => [node(join(root, "scripts/release/publish.ts"), ...rest)],
   contracts: () => [],

@@ -1,8 +1,9 @@
 // Prepares a release: sets the version, records the feature level, and builds and checks all that a tag publishes.
 // It commits nothing. After a failure or a dry run, all files are as before.
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
+import { folderOf } from "../../packages/node/test/levels/kept.ts";
 import { outputOf, ROOT, runScript, step } from "./steps.ts";
 import { filesOfRelease, ReleaseError } from "./versions.ts";
 
@@ -16,6 +17,8 @@ runScript(() => {
     throw new ReleaseError("write npm run release -- VERSION [--dry-run]");
   if (outputOf("git", "status", "--porcelain") !== "") throw new ReleaseError("the checkout has changes; commit them");
   const files = filesOfRelease(ROOT, { version, date: new Date().toISOString().slice(0, 10), level: LEVEL_MAX });
+  if (!existsSync(folderOf(LEVEL_MAX)))
+    throw new ReleaseError(`level ${LEVEL_MAX} has no kept files; run npm run level:keep, and commit them`);
   const before = [...files.keys()].map((path) => [path, readFileSync(join(ROOT, path), "utf8")] as const);
   // Ctrl-C also ends the running step, and this process must live on to restore the files.
   process.on("SIGINT", () => {});
@@ -25,7 +28,7 @@ runScript(() => {
     step("npm", "run", "check");
     // Without --push, this builds the packages, the chart and the image, and uploads nothing.
     step("npm", "run", "release:publish");
-    step("npm", "run", "test:all", "--", "scripts/pack");
+    step("npm", "run", "test:all", "--", "levels/kept", "scripts/pack");
     isKept = flag === undefined;
   } finally {
     if (!isKept) write(before);

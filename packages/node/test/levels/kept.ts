@@ -1,0 +1,105 @@
+// The files that the repository keeps of each feature level: keep.ts writes them, and kept.all.test.ts reads them.
+import { createHash } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { gunzipSync, gzipSync } from "node:zlib";
+import { type Genesis, genesisHash, type Level } from "@quorate/core";
+import { bytesOf, commandTable, MemoryStore, printReply } from "@quorate/machine";
+import { errorWords } from "@quorate/machine/internals";
+import { createNodeCrypto, publicKeyOf } from "@quorate/replica";
+import { machineOf, replayStopped } from "@quorate/replica/internals";
+import { type MemoryHub, type OpenedReplica, openReplica, openSurvivor } from "@quorate/replica/open";
+import { keyOfSeed, type RunningReplica } from "@quorate/server";
+import { splitLine } from "@quorate/test-kit/driver";
+import { allModules, EXAMPLE_GENESIS } from "../../src/services/services.ts";
+
+export const MODES = ["crash", "byzantine"] as const;
+
+/** The file `facts.json` of a mode. */
+export interface Facts {
+  /** Of the state after the whole log. */
+  readonly digest: string;
+  /** The output of redis-cli, by command line. */
+  readonly replies: Readonly<Record<string, string>>;
+}
+
+export const folderOf = (level: Level): string => fileURLToPath(new URL(`testdata/${level}`, import.meta.url));
+
+const keyOf = (index: number) => keyOfSeed(new Uint8Array(32).fill(index + 1));
+
+export const membersOf = (count: number): Genesis["members"] =>
+  Array.from({ length: count }, (_, at) => ({ name: `r${at + 1}`, stake: 1, publicKey: publicKeyOf(keyOf(at)) }));
+
+export async function openMember(
+  index: number,
+  hub: MemoryHub,
+  files: { readonly genesis: Genesis; readonly directory: string; readonly initialState?: string },
+): Promise<OpenedReplica> {
+  const own = { member: `r${index + 1}`, privateKey: keyOf(index), createTransport: () => hub.transport(index) };
+  return openReplica({ ...files, ...own, modules: await allModules(files.genesis) });
+}
+
+/** One line for each command, with all that decides whether a replica runs it. */
+export async function printCommands(level: Level): Promise<string> {
+  const lines = [...commandTable(await allModules(EXAMPLE_GENESIS), level).values()].map(
+    ({ arity, categories, flags, name }) =>
+      `${name} ${arity} ${flags.toSorted().join()} ${categories.toSorted().join()}\n`,
+  );
+  return lines.sort().join("");
+}
+
+/** Scripts can store the words of errors. */
+export async function printErrors(): Promise<string> {
+  // A module declares its errors when it loads.
+  await allModules(EXAMPLE_GENESIS);
+  const lines = [...errorWords].map(([id, words]) => `${id}: ${words}\n`);
+  return lines.sort().join("");
+}
+
+/** A hash for each frame and each graph of the specification. The tests of the engine tie these vectors to the code. */
+export function printVectors(): string {
+  const text = readFileSync(new URL("../../../../docs/reference/vectors.json", import.meta.url), "utf8");
+  const { frames, graphs } = JSON.parse(text) as Record<"frames" | "graphs", readonly { readonly name?: string }[]>;
+  const hashOf = (vector: object): string => createHash("sha256").update(JSON.stringify(vector)).digest("hex");
+  return [...frames, ...graphs].map((vector) => `${vector.name ?? "graph"} ${hashOf(vector)}\n`).join("");
+}
+
+export function repliesOf(replica: RunningReplica, lines: readonly string[]): Facts["replies"] {
+  const replyTo = (line: string): string => {
+    const outcome = replica.readStale(splitLine(line).map(bytesOf));
+    return outcome.kind === "reply" ? printReply(outcome.reply) : outcome.kind;
+  };
+  return Object.fromEntries(lines.map((line) => [line, replyTo(line)]));
+}
+
+/** The digest of the state on disk with the rest of the log, and that of an empty state with the whole log. */
+export async function digestsOf(genesis: Genesis, directory: string): Promise<readonly [string, string]> {
+  const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
+  const options = { genesis, genesisHash: hash, directory, modules: await allModules(genesis), skip: [] };
+  const { machine, store } = await openSurvivor(options);
+  const { digest } = machine;
+  await store.close();
+  const empty = machineOf(new MemoryStore(), options);
+  await replayStopped(empty, 1, options, []);
+  return [digest, empty.digest];
+}
+
+/** Most bytes of a data directory are zeros. */
+export function pack(directory: string, to: string): void {
+  copy(directory, /(?<!lock\.mdb)$/, (path, bytes) => [join(to, `${path}.gz`), gzipSync(bytes, { level: 9 })]);
+}
+
+export function unpack(folder: string, to: string): void {
+  copy(folder, /\.gz$/, (path, bytes) => [join(to, path.replace(/\.gz$/, "")), gunzipSync(bytes)]);
+}
+
+function copy(from: string, names: RegExp, convert: (path: string, bytes: Buffer) => readonly [string, Buffer]): void {
+  for (const entry of readdirSync(from, { recursive: true, withFileTypes: true })) {
+    const source = join(entry.parentPath, entry.name);
+    if (!entry.isFile() || !names.test(entry.name)) continue;
+    const [path, bytes] = convert(source.slice(from.length + 1), readFileSync(source));
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, bytes);
+  }
+}
