@@ -24,6 +24,8 @@ import {
 const PIECE_BYTES = 64 * 1024;
 /** The old cluster may have granted fencing tokens after the snapshot. Other systems refuse all tokens below those. */
 const TOKENS_SKIPPED = 1_000_000_000;
+/** For each millisecond of the snapshot's age, because an earlier restore of the same snapshot may also have granted tokens. */
+const TOKENS_SKIPPED_PER_MS = 100;
 
 /** The snapshot is corrupt or does not match the expected digest. */
 export class SnapshotError extends Error {
@@ -143,7 +145,8 @@ const OF_OLD_CLUSTER: ReadonlySet<string> = new Set([
 ]);
 
 /** Makes the content of a snapshot the first state of a new cluster. Its log time and its members begin anew; its genesis has the level. */
-export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Uint8Array>): void {
+export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Uint8Array>, ageMs = 0): void {
+  const skipped = TOKENS_SKIPPED + TOKENS_SKIPPED_PER_MS * ageMs;
   const replacement = store.replace();
   const reader = new EntryReader();
   try {
@@ -153,7 +156,7 @@ export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Ui
         if (OF_OLD_CLUSTER.has(key)) return [];
         if (key !== META_KEY) return [[key, value]];
         const meta = unpackMeta(value);
-        return [[key, packMeta({ ...meta, time: 0, fence: meta.fence + TOKENS_SKIPPED })]];
+        return [[key, packMeta({ ...meta, time: 0, fence: meta.fence + skipped })]];
       });
       for (const [key, value] of kept) content.add(content.hash(key, value));
       replacement.add(kept);

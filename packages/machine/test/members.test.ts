@@ -205,6 +205,17 @@ it("a restored cluster grants no fencing token that the old cluster has granted 
   expect(tokenOf(three({ store }), "b")).toBeGreaterThan(Math.max(...lost));
 });
 
+it("a later restore of a backup grants no fencing token that an earlier restore has granted", () => {
+  const old = three();
+  old.cli("SET k v");
+  const [earlier, later] = [1_000, 2_000].map((ageMs) => {
+    const store = new MemoryStore();
+    restoreAsNew(store, fastDigester, old.snapshot().pieces, ageMs);
+    return Number(/\d+/.exec(three({ store }).cli("LOCK.TRY a me 1000")));
+  });
+  expect(later! - earlier!).toBe(100_000);
+});
+
 it("a member records only its own directory, also while its commands are postponed", () => {
   const before = three({ config: { stepsPerCommand: 30_000, stepsPerCommit: 2_000 } });
   before.author = 1;
