@@ -71,7 +71,7 @@ export const vote: z.ZodType<VoteWith<JsonWord>> = z.strictObject({
   length: whole,
   database: whole,
   keepMs: whole,
-  cluster: z.string(),
+  genesis: z.string(),
   digest: z.string(),
 });
 

@@ -667,7 +667,7 @@ export interface VoteWith<Bytes> extends VoteSummary {
   readonly database: number;
   readonly keepMs: number;
   /** Signatures cover these two hashes: of the cluster's genesis, and of the vote's terms. */
-  readonly cluster: string;
+  readonly genesis: string;
   readonly digest: string;
 }
 

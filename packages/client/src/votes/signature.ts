@@ -73,5 +73,5 @@ export async function signBallot(vote: Vote, key: VoterKey, value: BallotValue):
     ...commands,
   ]);
   const digest = toHex(new Uint8Array(await globalThis.crypto.subtle.digest("SHA-256", terms)));
-  return toHex(await key.sign(netstrings(["quorate ballot 1", vote.cluster, digest, key.voter, ballotWord(value)])));
+  return toHex(await key.sign(netstrings(["quorate ballot 1", vote.genesis, digest, key.voter, ballotWord(value)])));
 }

@@ -54,7 +54,7 @@ export class Key {
   }
 
   sign(driver: VoteDriver, id: number, value: string): string {
-    const message = ballotMessage(driver.field(id, "cluster")!, driver.field(id, "digest")!, this.voter, value);
+    const message = ballotMessage(driver.field(id, "genesis")!, driver.field(id, "digest")!, this.voter, value);
     return sign(null, message, this.#privateKey).toString("hex");
   }
 

@@ -24,14 +24,14 @@ describe("the client", () => {
     const id = await votes.open({ ...TERMS, rule: "agree", onApproval, onRejection: [cmd.del("")] });
     const waiting = votes.wait(id);
     const vote = (await votes.get(id))!;
-    for (const lie of [{ subject: "harmless" }, { onApproval: [] }, { cluster: "00" }])
+    for (const lie of [{ subject: "harmless" }, { onApproval: [] }, { genesis: "00" }])
       await expect(votes.castSigned({ ...vote, ...lie }, key, value)).rejects.toMatchObject({ code: "NOPERM" });
     const signature = await signBallot(vote, key, value);
     expect(await votes.cast(id, key.voter, value, signature)).toBe("approved");
     expect(await waiting).toMatchObject({ state: "approved", result: value, median: null });
     expect(await votes.ballots(id)).toEqual([{ voter: key.voter, weight: 1, value, signature }]);
     expect(await client.get("n")).toBe("1");
-    expect(vote.cluster).toMatch(/^[0-9a-f]{64}$/);
+    expect(vote.genesis).toMatch(/^[0-9a-f]{64}$/);
   });
 
   it("is woken by a ballot through another replica, and by a deadline", async () => {

@@ -35,7 +35,6 @@ function summaryOf(context: CommandContext, poll: Poll): Fields {
 export const summaryReply = (context: CommandContext, poll: Poll): Reply => mapOf(summaryOf(context, poll));
 
 export function pollReply(context: CommandContext, poll: Poll): Reply {
-  const { cluster } = context;
   const { database, onApproval, onRejection } = readMotion(context, poll.id);
   const { result, failure } = readOutcome(context, poll.id);
   return mapOf({
@@ -50,7 +49,7 @@ export function pollReply(context: CommandContext, poll: Poll): Reply {
     length: integer(poll.length),
     database: integer(database),
     keepMs: integer(poll.keepMs),
-    cluster: bulk(cluster),
+    genesis: bulk(context.cluster),
     digest: bulk(readDigest(context, poll.id)),
   });
 }
