@@ -92,6 +92,18 @@ describe("with one Byzantine replica", () => {
     expect(await client.get("n")).toBe("4");
   });
 
+  it("a refused write has the error of the replicas, also if the answers to its resolution are lost", async () => {
+    const { client } = await startByzantine();
+    for (const replica of cluster.replicas) {
+      replica.forgeCommand = (request) => (request.session === undefined ? request : undefined);
+      replica.forgeAnswer = ({ path, request }, answer) => {
+        if (path.endsWith("/resolve")) return {};
+        return request?.session === undefined ? answer : { ...rejection, code: "NOPERM" };
+      };
+    }
+    await expect(client.incr("n")).rejects.toMatchObject({ code: "NOPERM" });
+  });
+
   it("a write is applied unchanged when the replica changes it", async () => {
     const { byzantine } = await startByzantine();
     let forged = 0;

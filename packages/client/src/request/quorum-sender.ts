@@ -139,13 +139,15 @@ export class QuorumSender implements RequestSender {
       if (answer.outcome === "rejected" && !isTemporary(answer.code)) rejections.set(replica, answer);
       const operation = await this.#queryOperation(id, "read", deadline);
       if (operation.state === "none") continue;
+      const rejection = this.#commonRejection(rejections);
+      // An earlier turn has resolved the number, and has missed the answer.
+      if (operation.state === "rejected" && rejection !== undefined) return pending.reject(rejection);
       if (pending.applyOperation(operation)) return;
       if (operation.state !== "pending") return pending.giveUp(unresolvedReason(operation));
       if (answer.outcome === "committed") {
         this.#options.log({ kind: "contradicted", url: replica.url, claim: `${nameOf(command)} is committed` });
         this.#http.replicas.recordFailure(replica, "claimed a commit that others deny", sentAt);
       }
-      const rejection = this.#commonRejection(rejections);
       if (rejection !== undefined) {
         // A correct replica rejects the command, so it is useless to send it again. Resolving its number prevents that a
         // Byzantine replica submits it later.
