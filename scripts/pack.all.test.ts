@@ -82,7 +82,8 @@ describe("the published packages", () => {
   it("are accepted by npm publish and are-the-types-wrong", async () => {
     const attw = join(root, "scripts/node_modules/@arethetypeswrong/cli/dist/index.js");
     for (const { folder, tarball } of packages) {
-      await run("npm", ["publish", "--dry-run", "--ignore-scripts"], { ...options(), cwd: folder });
+      const { stderr } = await run("npm", ["publish", "--dry-run", "--ignore-scripts"], { ...options(), cwd: folder });
+      expect(stderr).not.toContain("auto-corrected");
       await run(process.execPath, [attw, tarball, "--profile", "esm-only", "--format", "ascii"]).catch(throwOutput);
     }
   });
