@@ -125,3 +125,18 @@ describe("documents", () => {
     expect(driver.do("JSON.GET d")).toBe(text);
   });
 });
+
+it("a document stays readable, whichever bytes the path of JSON.SET has", () => {
+  const name = fc.string({
+    unit: fc.constantFrom(...'a"\\\0\x7f\x80\xc3\xa9\xed\xa0\xff'),
+    minLength: 1,
+    maxLength: 4,
+  });
+  const driver = new SearchDriver();
+  const property = fc.property(name, fc.constantFrom("$.@", "@", "$['@']"), (name, path) => {
+    driver.run("JSON.SET", "k", "$", '{"kept":1}');
+    driver.run("JSON.SET", "k", path.replace("@", name), "2");
+    expect(driver.run("JSON.GET", "k", "$.kept")).toEqual({ kind: "bulk", value: "[1]" });
+  });
+  fc.assert(property, { numRuns });
+});

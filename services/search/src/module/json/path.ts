@@ -1,7 +1,9 @@
 // Parses JSONPath as Redis accepts it. A path without `$` is a legacy path: commands return one value for it, not a list.
+
 import type { ByteString } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { type Grammar, Scanner } from "../scanner.ts";
+import { widthAt } from "../text/unicode.ts";
 import { parseRegex, type Regex } from "./regex.ts";
 import { type Json, readLiteral, readString } from "./value.ts";
 
@@ -70,8 +72,14 @@ function readSegments(from: Scanner, name: RegExp): Segment[] {
   }
 }
 
-const readMember = (from: Scanner, name: RegExp): Selector =>
-  from.takeHere("*") ? { kind: "all" } : { kind: "name", name: from.match(name) ?? from.fail("<name>") };
+function readMember(from: Scanner, pattern: RegExp): Selector {
+  if (from.takeHere("*")) return { kind: "all" };
+  const start = from.at;
+  const name = from.match(pattern) ?? from.fail("<name>");
+  // JSON.SET stores the name, and a document must be UTF-8.
+  for (let at = 0; at < name.length; ) at += widthAt(name, at) || from.fail("<UTF-8>", start + at);
+  return { kind: "name", name };
+}
 
 function readSelectors(from: Scanner): Selector[] {
   const selectors: Selector[] = [];
