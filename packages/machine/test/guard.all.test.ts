@@ -490,3 +490,11 @@ it("a signed command without a session is refused, and leaves no record, if it i
   expect(driver.log(R2, encodeCommand(command))).toContain("sign an earlier notAfter");
   expect([driver.read("GET a"), driver.recordsOf("replies.signature")]).toEqual(["(nil)", []]);
 });
+
+it("a signed command has one outcome, whether or not a member removes its outdated stamp", () => {
+  const members = new Members();
+  members.commit([]);
+  const command = members.signed("app", APP_KEY, "INCR n");
+  const stamped = encodeCommand({ ...command, stamp: { usersRevision: 0, isConfirmed: false } });
+  expect([members.log(R1, stamped), members.log(EVIL, encodeCommand(command))]).toEqual(Array(2).fill("(integer) 1"));
+});

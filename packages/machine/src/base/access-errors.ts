@@ -9,7 +9,7 @@ const WORDS = {
     "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments",
   scriptChannelNotPermitted: "ERR The user executing the script can't publish to the channel mentioned in the command",
   signInOutdated:
-    "LOADING the users have changed since this replica let the client in; the command was not applied; send it again",
+    "LOADING the users have changed since this replica let the client in; this attempt was not applied; send the command again",
 
   ruleSyntax: "ERR Error in ACL SETUSER modifier '{0}': Syntax error",
   ruleName: "ERR Error in ACL SETUSER modifier '{0}': Unknown command or category name in ACL",

@@ -111,6 +111,20 @@ describe("a replica that is behind", () => {
   });
 
   it.each([
+    ["ACL", "DELUSER", "web", "other"],
+    ["CONFIG", "SET", "maxmemory", "1"],
+  ])("refuses %s %s, which the server submits itself, for a revoked token", async (...words) => {
+    const { connect, log, replica } = await open([ROOT, ANN, "USER.SET web"]);
+    replica.hold();
+    for (const line of CASES["a revoked token"]!.change) void log(line);
+    const [client, writes] = [await connect(OLD), replica.submissions.length];
+    const answer = client.run(...words);
+    await waitUntil(() => replica.submissions.length > writes);
+    replica.release();
+    expect(await answer).toMatch(/^-LOADING/);
+  });
+
+  it.each([
     ["an earlier connection whose token is replaced", "a revoked token"],
     ["a client of a cluster that stays open", undefined],
   ])("writes for %s", async (_, name) => {

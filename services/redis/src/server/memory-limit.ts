@@ -1,14 +1,9 @@
 // The parameters `maxmemory` and `maxmemory-policy`. They are part of the replicated state, because all replicas must remove the
 // same keys.
+
 import { bytesOf, type Reply } from "@quorate/machine";
-import {
-  type Connection,
-  DEFAULT_DEADLINE_MS,
-  indeterminateText,
-  type RunningReplica,
-  refusalText,
-} from "@quorate/server";
-import { error } from "./replies.ts";
+import type { RunningReplica } from "@quorate/server";
+import { type Sender, submitFor } from "./submit-for.ts";
 
 export type ReplicatedParameter = "maxmemory" | "maxmemory-policy";
 
@@ -41,16 +36,9 @@ export function readLimit(replica: RunningReplica): MemoryLimit {
 export function setLimit(
   replica: RunningReplica,
   values: ReadonlyMap<ReplicatedParameter, string>,
-  { actor: user, stamp }: Pick<Connection, "actor" | "stamp">,
+  connection: Sender,
 ): Promise<Reply> {
   const present = readLimit(replica);
   const [bytes, policy] = (["maxmemory", "maxmemory-policy"] as const).map((name) => values.get(name) ?? present[name]);
-  const words = ["EVICTION.SET", bytes!, policy!].map(bytesOf);
-  return new Promise((resolve) =>
-    replica.submit({ words, user, stamp, notAfter: replica.now() + DEFAULT_DEADLINE_MS }, (outcome) => {
-      if (outcome.kind === "reply") resolve(outcome.reply);
-      else if (outcome.kind === "refused") resolve(error(refusalText(outcome.reason, replica.machineConfig)));
-      else resolve(error(indeterminateText(outcome.why, {})));
-    }),
-  );
+  return submitFor(replica, connection, ["EVICTION.SET", bytes!, policy!]);
 }

@@ -9,14 +9,18 @@ export const admission: Stage<Runner> = (work, context, next) => {
   const { command, logged } = work;
   if (logged === undefined) return next(work);
   const { clientSignature, stamp, user } = logged.command;
-  if (stamp !== undefined && !context.guard.holdsSignIn(user, stamp))
-    return { kind: "done", reply: accessErrors.signInOutdated.reply() };
-  if (!context.members.isByzantine && clientSignature === undefined) return next(work);
   // A command that came in parts is never one that replicas write for themselves.
   const isDirect = work.grant === "share" && command!.stated === 0;
-  const verdict = admit(context, work.author, logged.command, isDirect ? command!.entry : undefined);
+  const verdict =
+    context.members.isByzantine || clientSignature !== undefined
+      ? admit(context, work.author, logged.command, isDirect ? command!.entry : undefined)
+      : "unsigned";
   if (typeof verdict !== "string") return { kind: "done", reply: verdict };
-  if (verdict === "unsigned") return next(work);
+  // A signature proves the user by itself. Another member could also remove the stamp from a signed command.
+  if (verdict === "unsigned")
+    return stamp === undefined || context.guard.holdsSignIn(user, stamp)
+      ? next(work)
+      : { kind: "done", reply: accessErrors.signInOutdated.reply() };
   // The author states the timestamp. It must not prolong the deadlines that the user has signed.
   const start = Math.max(context.time, Math.min(work.start, logged.command.notAfter));
   const outcome = next(context.become({ ...work, start, now: start, logged: { ...logged, isSignedByUser: true } }));

@@ -1,4 +1,5 @@
 // ACL: the users of the cluster in the terms of Redis. SETUSER and DELUSER run as USER.RULES and USER.DROP.
+
 import { randomBytes } from "node:crypto";
 import {
   ALL_CHANNELS_RULE,
@@ -16,7 +17,6 @@ import {
   SHA256,
   type User,
 } from "@quorate/machine";
-import { tryCall } from "@quorate/server";
 import {
   array,
   bulk,
@@ -32,6 +32,7 @@ import {
   wrongArity,
 } from "../replies.ts";
 import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
+import { submitFor } from "../submit-for.ts";
 
 const OPEN = new Permissions({ ...OPEN_USER, name: DEFAULT_USER, stepsMax: 0, tenant: 0 });
 
@@ -92,12 +93,13 @@ const NOT_DEFAULT = "ERR The 'default' user cannot be removed";
 /** For several users. Each one is removed by a command of its own. */
 async function removeUsers({ client, server }: CommandCall, names: readonly ByteString[]): Promise<Reply> {
   if (names.includes(DEFAULT_USER)) return error(NOT_DEFAULT);
-  const user = client.connection.actor;
+  // The first removal may change the user of the connection.
+  const { actor, stamp } = client.connection;
   let count = 0;
   for (const name of names) {
-    const outcome = await tryCall<number>(server.replica, ["USER.DROP", bytesOf(name)], { user });
-    if (outcome.kind !== "committed") return error(`${outcome.error.code} ${outcome.error.message}; ${count} removed`);
-    count += outcome.value;
+    const reply = await submitFor(server.replica, { actor, stamp }, ["USER.DROP", name]);
+    if (reply.kind === "error") return error(`${reply.text}; ${count} removed`);
+    if (reply.kind === "integer") count += Number(reply.value);
   }
   return integer(count);
 }
