@@ -5,7 +5,7 @@ import type { Millis } from "@quorate/core";
 import type { ByteString } from "../base/byte-string.ts";
 import { DATABASE_FIELDS, type Database, newDatabase } from "../base/database-names.ts";
 import type { KeyType } from "../base/key-types.ts";
-import { Unpacker, varint } from "../base/packing.ts";
+import { signedVarint, Unpacker, varint } from "../base/packing.ts";
 import { OtherDatabases } from "./other-databases.ts";
 
 const FIELDS = [
@@ -151,26 +151,26 @@ export function copyMeta(meta: Meta): Meta {
   };
 }
 
-/** Only between commands. */
+/** Only between commands. No unit of work contains this call, so a count that a defect has made negative must not throw. */
 export function packMeta(meta: Meta): ByteString {
   const others = [...meta.databases.all].map(
-    ([number, database]) => varint(number) + DATABASE_FIELDS.map((field) => varint(database[field])).join(""),
+    ([number, database]) => varint(number) + DATABASE_FIELDS.map((field) => signedVarint(database[field])).join(""),
   );
-  const numbers = [...FIELDS.map((field) => meta[field]), meta.postponedAuthors.length, ...meta.postponedAuthors];
-  return numbers.map(varint).join("") + varint(others.length) + others.join("");
+  const authors = [meta.postponedAuthors.length, ...meta.postponedAuthors].map(varint).join("");
+  return FIELDS.map((field) => signedVarint(meta[field])).join("") + authors + varint(others.length) + others.join("");
 }
 
 export function unpackMeta(record: ByteString | undefined): Meta {
   const meta = newMeta();
   if (record === undefined) return meta;
   const unpacker = new Unpacker(record);
-  for (const field of FIELDS) meta[field] = unpacker.varint();
+  for (const field of FIELDS) meta[field] = unpacker.signedVarint();
   meta.postponedAuthors = Array.from({ length: unpacker.varint() }, () => unpacker.varint());
   const databases = new Map<number, Database>();
   for (let left = unpacker.varint(); left > 0; left--) {
     const number = unpacker.varint();
     const database = newDatabase(number);
-    for (const field of DATABASE_FIELDS) database[field] = unpacker.varint();
+    for (const field of DATABASE_FIELDS) database[field] = unpacker.signedVarint();
     databases.set(number, database);
   }
   meta.databases = new OtherDatabases(databases);

@@ -5,7 +5,7 @@
 //   q t tenant         of all records that count for the quota of a tenant
 
 import type { ByteString } from "../base/byte-string.ts";
-import { Unpacker, varint } from "../base/packing.ts";
+import { signedVarint, Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 
 /** The id of a user, the result of `memberAsOwner`, or `NO_USER`. */
@@ -28,17 +28,14 @@ export interface RecordUsage {
 
 const NOTHING: RecordUsage = { count: 0, bytes: 0 };
 
-const packOwnerId = (owner: OwnerId): ByteString => varint(owner < 0 ? -2 * owner - 1 : 2 * owner);
-
-export const packPayer = ({ owner, tenant }: Payer): ByteString => packOwnerId(owner) + varint(tenant);
+export const packPayer = ({ owner, tenant }: Payer): ByteString => signedVarint(owner) + varint(tenant);
 
 export function unpackPayer(from: Unpacker): Payer {
-  const number = from.varint();
-  return { owner: number % 2 === 1 ? -(number + 1) / 2 : number / 2, tenant: from.varint() };
+  return { owner: from.signedVarint(), tenant: from.varint() };
 }
 
 const kindKey = (kind: string, { owner, tenant }: Payer): ByteString =>
-  (owner === NO_USER ? `qn${varint(tenant)}` : `qo${packOwnerId(owner)}`) + kind;
+  (owner === NO_USER ? `qn${varint(tenant)}` : `qo${signedVarint(owner)}`) + kind;
 const tenantKey = (tenant: number): ByteString => `qt${varint(tenant)}`;
 
 /** To read costs no steps. */

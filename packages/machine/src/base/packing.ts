@@ -34,6 +34,9 @@ export function varint(value: number): ByteString {
   return text + String.fromCharCode(value);
 }
 
+/** For numbers from -2^52 to 2^52 - 1. */
+export const signedVarint = (value: number): ByteString => varint(value < 0 ? -2 * value - 1 : 2 * value);
+
 /** A byte string, preceded by its length. */
 export function sized(text: ByteString): ByteString {
   return varint(text.length) + text;
@@ -81,6 +84,11 @@ export class Unpacker {
     invariant(this.#offset + 6 <= this.#text.length, "a record is shorter than its format says");
     this.#offset += 6;
     return readU48(this.#text, this.#offset - 6);
+  }
+
+  signedVarint(): number {
+    const number = this.varint();
+    return number % 2 === 1 ? -(number + 1) / 2 : number / 2;
   }
 
   sized(): ByteString {

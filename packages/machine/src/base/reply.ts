@@ -61,11 +61,13 @@ export function bulkOrNull(value: ByteString | undefined): Reply {
   return value === undefined ? NULL : bulk(value);
 }
 
-/** Uses a number if it is exact, so that equal integers are equal replies. */
+/**
+ * Uses a number if it is exact, so that equal integers are equal replies. Throws for a fraction or an infinity: the kernel then undoes
+ * the command, whereas a kept reply that cannot be read would stop each replica.
+ */
 export function integer(value: number | bigint): Reply {
-  if (typeof value === "number") return { kind: "integer", value };
   const short = Number(value);
-  return { kind: "integer", value: Number.isSafeInteger(short) ? short : value };
+  return { kind: "integer", value: Number.isSafeInteger(short) ? short : BigInt(value) };
 }
 
 export function array(items: readonly Reply[]): Reply {

@@ -197,9 +197,9 @@ export class CountedIndex {
     return this.#size;
   }
 
-  /** Approximate after `removeRange`. */
+  /** Approximate after `removeRange`, which does not read all that it removes. */
   get bytes(): number {
-    return Math.max(0, this.#bytes);
+    return this.#size === 0 ? 0 : Math.max(0, this.#bytes);
   }
 
   /** Whether the entries are in the order in which they were added. */
@@ -215,8 +215,7 @@ export class CountedIndex {
       this.#isRootStored = true;
     }
     return {
-      // Approximate after `removeRange`, which does not read all that it removes.
-      bytes: this.#size === 0 ? 0 : Math.max(0, this.#bytes),
+      bytes: this.bytes,
       root: this.#root,
       height: this.#height,
       size: this.#size,

@@ -132,7 +132,11 @@ export class Keyspace {
     visit: (keyBytes = 0) => this.#budget.step(VISIT_STEPS + Math.floor(keyBytes / KEY_BYTES_PER_STEP)),
     sort: () => this.#budget.step(SORT_STEPS),
     drop: (prefix, node, height) => this.#garbage.add({ kind: "subtree", prefix, node, height }),
-    isLimited: () => isTenant(this.#meta.database) || this.#meta.dataBytesMax > 0,
+    isLimited: () => {
+      const { database, dataBytesMax, keyspace, projections } = this.#meta;
+      // The output of a journal has a limit of its own.
+      return isTenant(database) || dataBytesMax > 0 || projections.get(keyspace)?.some(({ output }) => output) === true;
+    },
   };
   /** The wall clock of a query; undefined while commits are applied. */
   wall: Millis | undefined;

@@ -163,7 +163,8 @@ function estimate(registers: Uint8Array): number {
   let sum = REGISTERS * highCorrection(1 - counts[VALUE_MAX]! / REGISTERS);
   for (let value = VALUE_MAX - 1; value >= 1; value--) sum = (sum + counts[value]!) / 2;
   sum += REGISTERS * lowCorrection(counts[0]! / REGISTERS);
-  return Math.round((SCALE * REGISTERS * REGISTERS) / sum);
+  // A client can SET registers that no number of elements would give.
+  return Math.min(Math.round((SCALE * REGISTERS * REGISTERS) / sum), Number.MAX_SAFE_INTEGER);
 }
 
 /** The function σ of the paper, for registers that are still 0. */
