@@ -389,8 +389,14 @@ function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Argumen
     context.rehearse(found);
     return simple("PREPARING");
   }
-  if (isEntering) found();
-  else if (!isByzantine) dismissOperators(context);
+  if (isEntering) {
+    found();
+    // The operators have not approved their stakes. A spare only takes the stake of a member.
+    context.members.update({
+      invitations: [],
+      learners: roster.learners.filter(({ spareAfterMs }) => spareAfterMs > 0),
+    });
+  } else if (!isByzantine) dismissOperators(context);
   return beginEpoch(context, change, isForced);
 }
 
