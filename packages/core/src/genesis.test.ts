@@ -26,7 +26,7 @@ describe("a genesis", () => {
       { ...genesis, clusterId: "11".repeat(16) },
       { ...genesis, formatVersion: 9 },
       { ...genesis, level: 2 },
-      { ...genesis, backupAgeMs: 1 },
+      { ...genesis, restoredAt: 1 },
       { ...genesis, users: [["ann", "ON"]] },
       { ...genesis, users: [["ann"], ["ON"]] },
       { ...genesis, members: rest },

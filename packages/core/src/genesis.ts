@@ -51,8 +51,8 @@ export interface Genesis {
   readonly limits: Limits;
   /** Hash of the backup whose content the cluster starts with, as hex. */
   readonly initialState?: string | undefined;
-  /** The age of that backup when the cluster was created. The cluster skips fencing tokens for this time. */
-  readonly backupAgeMs?: number | undefined;
+  /** The Unix time at which that backup was restored, in milliseconds. The first fencing token follows from it. */
+  readonly restoredAt?: number | undefined;
   /** The data that services start with, as JSON values by the name of the service. */
   readonly services?: Readonly<Record<string, unknown>> | undefined;
   /** The first commit creates them. No client is served before it. */
@@ -93,7 +93,7 @@ export function encodeGenesis(genesis: Genesis): Uint8Array {
   for (const key of keys) writer.hex(key);
   for (const limit of LIMITS) writer.varint(genesis.limits[limit]);
   if (genesis.initialState !== undefined) writer.hex(genesis.initialState);
-  if (genesis.backupAgeMs !== undefined) writer.varint(genesis.backupAgeMs);
+  if (genesis.restoredAt !== undefined) writer.varint(genesis.restoredAt);
   if (genesis.services !== undefined) writer.sized(encodeUtf8(JSON.stringify(genesis.services)));
   // A JSON array, so it differs from the data of the services.
   if (genesis.users !== undefined) writer.sized(encodeUtf8(JSON.stringify(genesis.users)));

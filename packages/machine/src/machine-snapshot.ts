@@ -1,7 +1,7 @@
 // Creates and restores snapshots. A snapshot contains all entries of the store in order, in pieces of limited size. Its
 // digest covers the content, so the receiver verifies all of it before it replaces its own state. The transport may
 // split the bytes differently.
-import type { CommitIndex, Digest, Level, MachineSnapshot } from "@quorate/core";
+import type { CommitIndex, Digest, Level, MachineSnapshot, Millis } from "@quorate/core";
 import { packMeta, unpackMeta } from "./accounts/meta.ts";
 import { type ByteString, byteString, bytesOf } from "./base/byte-string.ts";
 import { DEFAULT_CONFIG } from "./base/config.ts";
@@ -22,10 +22,12 @@ import {
 } from "./store/store.ts";
 
 const PIECE_BYTES = 64 * 1024;
-/** The old cluster may have granted fencing tokens after the snapshot. Other systems refuse all tokens below those. */
+/** More fencing tokens than a cluster grants in a millisecond. */
+const TOKENS_PER_MS = 100;
+/** 1 January 2026. A later origin than 1970 keeps the tokens short. */
+const TOKENS_SINCE: Millis = 1_767_225_600_000;
+/** Used if the clock of a restore is too far behind. */
 const TOKENS_SKIPPED = 1_000_000_000;
-/** For each millisecond of the snapshot's age, because an earlier restore of the same snapshot may also have granted tokens. */
-const TOKENS_SKIPPED_PER_MS = 100;
 
 /** The snapshot is corrupt or does not match the expected digest. */
 export class SnapshotError extends Error {
@@ -144,9 +146,22 @@ const OF_OLD_CLUSTER: ReadonlySet<string> = new Set([
   BYTE_ALLOWANCES_KEY,
 ]);
 
+/**
+ * The old cluster, and earlier restores of any of its snapshots, may have granted further fencing tokens. Other systems refuse all
+ * tokens below those. So the tokens of a restore follow from its time.
+ */
+function firstFence(last: number, restoredAt: Millis): number {
+  const ofClock = TOKENS_PER_MS * (restoredAt - TOKENS_SINCE);
+  return ofClock > last ? ofClock : last + TOKENS_SKIPPED;
+}
+
 /** Makes the content of a snapshot the first state of a new cluster. Its log time and its members begin anew; its genesis has the level. */
-export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Uint8Array>, ageMs = 0): void {
-  const skipped = TOKENS_SKIPPED + TOKENS_SKIPPED_PER_MS * ageMs;
+export function restoreAsNew(
+  store: Store,
+  digester: Digester,
+  from: Iterable<Uint8Array>,
+  restoredAt: Millis = 0,
+): void {
   const replacement = store.replace();
   const reader = new EntryReader();
   try {
@@ -156,7 +171,7 @@ export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Ui
         if (OF_OLD_CLUSTER.has(key)) return [];
         if (key !== META_KEY) return [[key, value]];
         const meta = unpackMeta(value);
-        return [[key, packMeta({ ...meta, time: 0, fence: meta.fence + skipped })]];
+        return [[key, packMeta({ ...meta, time: 0, fence: firstFence(meta.fence, restoredAt) })]];
       });
       for (const [key, value] of kept) content.add(content.hash(key, value));
       replacement.add(kept);

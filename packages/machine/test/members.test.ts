@@ -205,15 +205,33 @@ it("a restored cluster grants no fencing token that the old cluster has granted 
   expect(tokenOf(three({ store }), "b")).toBeGreaterThan(Math.max(...lost));
 });
 
-it("a later restore of a backup grants no fencing token that an earlier restore has granted", () => {
-  const old = three();
-  old.cli("SET k v");
-  const [earlier, later] = [1_000, 2_000].map((ageMs) => {
-    const store = new MemoryStore();
-    restoreAsNew(store, fastDigester, old.snapshot().pieces, ageMs);
-    return Number(/\d+/.exec(three({ store }).cli("LOCK.TRY a me 1000")));
-  });
-  expect(later! - earlier!).toBe(100_000);
+it("a later restore has higher fencing tokens, whichever backup of any earlier cluster it takes", () => {
+  const restore = fc.record({ from: fc.nat(), afterMs: fc.integer({ min: 1, max: 1e9 }) });
+  fc.assert(
+    fc.property(fc.array(restore, { maxLength: 5 }), (restores) => {
+      const clusters = [three()];
+      const tokenOf = (driver: Driver): number =>
+        Number(/\d+/.exec(driver.cli(`LOCK.TRY k${clusters.length} me 1000`)));
+      let [now, highest] = [Date.UTC(2027, 0), tokenOf(clusters[0]!)];
+      for (const { afterMs, from } of restores) {
+        const store = new MemoryStore();
+        restoreAsNew(store, fastDigester, clusters[from % clusters.length]!.snapshot().pieces, (now += afterMs));
+        clusters.push(three({ store }));
+        const token = tokenOf(clusters.at(-1)!);
+        expect(token).toBeGreaterThan(highest);
+        highest = token;
+      }
+    }),
+    { numRuns: 20 },
+  );
+});
+
+it("no invitation or learner of crash mode gets a seat in Byzantine mode", () => {
+  const driver = new Driver({ cluster: clusterOf(4) });
+  for (const line of [invite("early", "STAKE 1000 FORCE"), join("early", 9), invite("late", "STAKE 1000 FORCE")])
+    expect(driver.cli(line)).toMatch(/^\(integer\)/);
+  while (driver.cli(`MEMBER.FAULTS 0 1 FORCE OPERATORS 1 ${new Key(1).voter.slice(4)}`) === "PREPARING") driver.time++;
+  expect(driver.machine.membership).toMatchObject({ fault: { byzantine: 1 }, invitations: [], learners: [] });
 });
 
 it("a member records only its own directory, also while its commands are postponed", () => {

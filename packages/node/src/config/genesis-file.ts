@@ -22,7 +22,7 @@ import { z } from "zod";
 import { checkServices, SERVICES } from "../services/services.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 
-export type BackupOfGenesis = Pick<BackupFacts, "level" | "time" | "valueBytesMax"> & { readonly hash: string };
+export type BackupOfGenesis = Pick<BackupFacts, "level" | "valueBytesMax"> & { readonly hash: string };
 
 /** Creates the genesis of a new cluster. Throws a `ConfigurationError` if the fault bounds are impossible, or a user is invalid. */
 export function newGenesis(
@@ -52,7 +52,7 @@ export function newGenesis(
     fault,
     ...(operators === undefined ? {} : { operators }),
     limits,
-    ...(backup === undefined ? {} : { initialState: backup.hash, backupAgeMs: ageOf(backup) }),
+    ...(backup === undefined ? {} : { initialState: backup.hash, restoredAt: Date.now() }),
     ...(services === undefined ? {} : { services }),
     ...(users === undefined ? {} : { users }),
   };
@@ -60,9 +60,6 @@ export function newGenesis(
   checkFirstUsers({ ...genesis, id: "", first: firstEpoch(genesis), verify: () => false }, modules);
   return genesis;
 }
-
-/** The clock of the old cluster may have been ahead. */
-const ageOf = ({ time }: BackupOfGenesis): number => Math.max(0, Date.now() - Date.parse(time));
 
 const OPERATORS_MAX = 100;
 
@@ -105,7 +102,11 @@ const SCHEMA = z.strictObject({
     .string()
     .regex(/^[0-9a-f]{64}$/, { error: "give 32 bytes as hex" })
     .optional(),
-  backupAgeMs: z.int({ error: "give a whole number" }).min(0, { error: "give 0 or more" }).optional(),
+  restoredAt: z
+    .int({ error: "give a whole number" })
+    .min(0, { error: "give 0 or more" })
+    .max(2 ** 42, { error: "give a Unix time in milliseconds" })
+    .optional(),
   services: z.record(z.string(), z.unknown()).optional(),
   users: z.array(z.array(z.string())).optional(),
   members: z.array(

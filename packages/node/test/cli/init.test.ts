@@ -48,7 +48,7 @@ describe("quorate init", () => {
       return (await readReplicaFiles(await load(join(root, name), "a"))).genesis.limits.valueBytesMax / 2 ** 20;
     };
     expect([await mibAfter("same"), await mibAfter("other", "--value-mib", "16")]).toEqual([32, 16]);
-    expect((await readReplicaFiles(await load(join(root, "other"), "a"))).genesis.backupAgeMs).toBeGreaterThan(0);
+    expect((await readReplicaFiles(await load(join(root, "other"), "a"))).genesis.restoredAt).toBeGreaterThan(0);
   });
 
   it("names quorate local only for members that have its addresses", async () => {

@@ -143,7 +143,7 @@ async function fillState(store: LmdbStore, digester: Digester, options: StateOpt
   });
   if (hash !== genesis.initialState)
     throw new StorageError("configuration", `${path} is not the backup that this cluster starts with: ${todo}`);
-  restoreAsNew(store, digester, backupPieces(path, encryptionKeys, { ...trust, hash }), genesis.backupAgeMs);
+  restoreAsNew(store, digester, backupPieces(path, encryptionKeys, { ...trust, hash }), genesis.restoredAt);
   store.keepRestored();
 }
 
