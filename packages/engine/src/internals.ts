@@ -35,7 +35,7 @@ export { addMember, hasMember, makeMask } from "./dag/mask.ts";
 export { isProvedBy, StrippedBlocks } from "./dag/stripped-blocks.ts";
 export { statementOf } from "./epochs/attestations.ts";
 export { Ends } from "./epochs/ends.ts";
-export { cryptoOf, recordsOf } from "./epochs/epoch-ports.ts";
+export { cryptoOf, firstRoundOf, recordsOf } from "./epochs/epoch-ports.ts";
 export { Follower } from "./epochs/follower.ts";
 export {
   ATTEST,

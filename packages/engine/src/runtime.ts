@@ -577,7 +577,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #applied(commit: EngineCommit): void {
     this.#appliedPoint = commit.point;
     this.counters.commits += 1;
-    let isCheckpoint = commit.index % this.#options.rules.checkpointCommits === 0;
+    const { origin, rules } = this.#options;
+    // Each epoch counts its own bytes. Without its first checkpoint, the log would keep the blocks of many short epochs.
+    let isCheckpoint = commit.index % rules.checkpointCommits === 0 || commit.index - 1 === origin?.index;
     for (const block of commit.blocks) {
       this.counters.commands += block.commands;
       this.#checkpointBytes += block.size;

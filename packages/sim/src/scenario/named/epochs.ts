@@ -1,6 +1,6 @@
 // Changes of the members, with faults in the middle of the hand-over.
 import type { MemberNumber } from "@quorate/core";
-import { BLOCK_KIND, FOLLOW, isSupervisorFrame, READY } from "@quorate/engine/internals";
+import { BLOCK_KIND, FOLLOW, firstRoundOf, isSupervisorFrame, READY } from "@quorate/engine/internals";
 import type { Fault, TimedFault } from "../../fault/fault.ts";
 import { signed } from "../../fault/operator.ts";
 import { WORKER_EXERCISES } from "../../machine/exercises/workers.ts";
@@ -242,6 +242,21 @@ const signerNeedsSnapshot = defineScenario({
   check: (run) => [...expectMarks(run, "snapshot-restored", 1), ...expectMarks(run, "epoch-started", 2)],
 });
 
+const logOfEndedEpochs = defineScenario({
+  name: "log-of-ended-epochs",
+  about: "each epoch ends before a periodic checkpoint: the log still deletes the blocks of the ended epochs",
+  rules: { checkpointCommits: 1_000_000 },
+  script(run) {
+    for (const ms of [100, 400]) run.after(ms, () => run.submit(A, NEW_ADDRESS));
+  },
+  chaosMs: [3_000, 3_000],
+  check: (run) =>
+    run.world.replicas.flatMap(({ disk, self }) => {
+      const old = disk.records.filter(({ round }) => round < firstRoundOf({ epoch: 2 })).length;
+      return expectThat(old === 0, "safety", `the log of member ${self} has ${old} records of ended epochs`);
+    }),
+});
+
 const lostDiskInNewEpoch = defineScenario({
   name: "lost-disk-in-new-epoch",
   about: "a member loses its blocks of a new epoch, and the only other member with them is down: it waits",
@@ -481,6 +496,7 @@ export const EPOCHS: readonly Scenario[] = [
   firstSignerCrashes,
   sealedMemberAnswers,
   signerNeedsSnapshot,
+  logOfEndedEpochs,
   lostDiskInNewEpoch,
   readAfterTheEnd,
   frequentEpochs,
