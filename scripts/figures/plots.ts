@@ -7,6 +7,7 @@ export interface Series {
 
 const [WIDTH, MARGIN, TOP] = [520, 16, 62];
 const TICKS_MAX = 20;
+const DIGIT_WIDTH = 9;
 const STYLE = `text{font:13px system-ui,sans-serif;fill:#1f2430}.title{font-size:15px;font-weight:600}
 .page{fill:#fff;stroke:#d9dde5}.grid{stroke:#d9dde5}.s0{color:#2458d3}.s1{color:#c2610c}
 @media(prefers-color-scheme:dark){text{fill:#e4e7ee}.page{fill:#171a21;stroke:#363c49}.grid{stroke:#363c49}.s0{color:#7aa2ff}.s1{color:#f0a35e}}`;
@@ -34,16 +35,15 @@ export function lineChart(
   yMax: number,
   series: readonly Series[],
 ): string {
-  const [left, right, bottom] = [48, WIDTH - 2 * MARGIN, TOP + 170];
+  const ys = [0, yMax / 2, yMax];
+  const left = Math.max(48, MARGIN + DIGIT_WIDTH * Math.max(...ys.map((y) => String(y).length)));
+  const [right, bottom] = [WIDTH - 2 * MARGIN, TOP + 170];
   const [first, last] = [xs[0]!, xs.at(-1)!];
   const xOf = (x: number): number => Math.round(left + ((x - first) / (last - first)) * (right - left));
   const yOf = (y: number): number => Math.round(bottom - (Math.min(y, yMax) / yMax) * (bottom - TOP));
   const grid = (path: string): string => `<path class="grid" d="${path}"/>`;
   return frame(title, series, bottom + 50, [
-    ...[0, yMax / 2, yMax].flatMap((y) => [
-      grid(`M${left} ${yOf(y)}H${right}`),
-      text(left - 6, yOf(y) + 4, String(y), "end"),
-    ]),
+    ...ys.flatMap((y) => [grid(`M${left} ${yOf(y)}H${right}`), text(left - 6, yOf(y) + 4, String(y), "end")]),
     ...xs
       .filter((x) => x % Math.ceil((last - first) / TICKS_MAX) === 0)
       .flatMap((x) => [grid(`M${xOf(x)} ${TOP}V${bottom}`), text(xOf(x), bottom + 17, String(x), "middle")]),
