@@ -23,7 +23,7 @@ import {
   rotationWords,
   writePrivateKey,
 } from "@quorate/replica";
-import { describeCluster, requestJoin } from "@quorate/replica/open";
+import { describeCluster, InquiryError, requestJoin } from "@quorate/replica/open";
 import { printAddress } from "@quorate/server";
 import { readGenesis, SERVICES } from "quorate";
 import { copyCommand } from "../../../scripts/bundle.mjs";
@@ -191,11 +191,12 @@ export class ProcessCluster {
     return join(this.#parts.directory, `r${index + 1}`);
   }
 
-  /** The space that the replica's data use. Throws `ENOENT` if the replica removes a folder meanwhile. */
-  diskBytes(index: number): number {
+  /** The space that the replica's data use, or only their log. Throws `ENOENT` if the replica removes a folder meanwhile. */
+  diskBytes(index: number, part: "" | "log-" = ""): number {
+    const data = join(this.directoryOf(index), "data");
     let blocks = 0;
-    for (const entry of readdirSync(join(this.directoryOf(index), "data"), { recursive: true, withFileTypes: true }))
-      if (entry.isFile())
+    for (const entry of readdirSync(data, { recursive: true, withFileTypes: true }))
+      if (entry.isFile() && entry.parentPath.startsWith(join(data, part)))
         blocks += statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false })?.blocks ?? 0;
     return blocks * 512;
   }
@@ -255,7 +256,7 @@ export class ProcessCluster {
     const [token, { privateKey }] = [makeKeyPair(), makeKeyPair()];
     await this.#change(via, "MEMBER.INVITE", name, toHex(token.publicKey), ...options);
     const asked = { address: this.peerAddress(via), genesisHash: this.genesisHash, privateKey };
-    const { addresses, genesis } = await describeCluster(asked, toHex(token.publicKey));
+    const { addresses, genesis } = await this.#ask(() => describeCluster(asked, toHex(token.publicKey)));
     const listen = printAddress(this.peerAddress(index));
     const peers = {
       listen,
@@ -267,17 +268,11 @@ export class ProcessCluster {
     writeFileSync(join(folder, "quorate.yaml"), JSON.stringify(config));
     await writePrivateKey(join(folder, "key.pem"), privateKey);
     const words = joinWords({ ...asked, name, address: listen, token: token.privateKey });
-    let error = "";
-    // `quorate join` also repeats the request, unless the cluster refuses the token.
-    const hasJoined = async (): Promise<boolean> => {
+    await this.#ask(async () => {
       const answer = await requestJoin(asked, words);
-      if (!("error" in answer)) return true;
-      error = answer.error;
-      if (/^(ERR|NOPERM) /.test(error)) throw new Error(`${name} cannot join: ${error}`);
-      await pause(JOIN_AGAIN_MS);
-      return false;
-    };
-    await waitUntil(hasJoined, () => `the join of ${name}: ${error}`, this.#parts.readyMs);
+      if (!("error" in answer)) return;
+      throw new (/^(ERR|NOPERM) /.test(answer.error) ? Error : InquiryError)(`${name} cannot join: ${answer.error}`);
+    });
     return index;
   }
 
@@ -343,6 +338,17 @@ export class ProcessCluster {
     for (;;) {
       const free = await freePorts(PORTS);
       if (free.every((port) => !this.#parts.ports.includes(port))) return free;
+    }
+  }
+
+  /** Repeats an inquiry until a member answers it, as `quorate join` does. */
+  async #ask<Answer>(inquire: () => Promise<Answer>): Promise<Answer> {
+    for (const end = performance.now() + this.#parts.readyMs; ; await pause(JOIN_AGAIN_MS)) {
+      try {
+        return await inquire();
+      } catch (error) {
+        if (!(error instanceof InquiryError) || performance.now() > end) throw error;
+      }
     }
   }
 

@@ -1,28 +1,30 @@
+import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { growthOf, KEPT } from "./growth.ts";
+import { growthOf, KEPT, LOG_MIB_MAX } from "./growth.ts";
 
 type Curve = (minute: number) => number;
 
 /** The names of the sizes that grow too much. Curves are in MiB. */
-function tooLarge(curves: { heap?: Curve; disk?: Curve; kept?: Curve }, minutes = 20): readonly string[] {
+function tooLarge(curves: { heap?: Curve; state?: Curve; log?: Curve; kept?: Curve }, minutes = 20): readonly string[] {
   const points = (curve: Curve = () => 50) =>
     Array.from({ length: 4 * minutes }, (_, at) => ({ minute: at / 4, value: curve(at / 4) * 2 ** 20 }));
   const sizes = new Map([
     ["heap of r1", points(curves.heap)],
-    ["disk of r1", points(curves.disk)],
+    ["state of r1", points(curves.state)],
+    ["log of r1", points(curves.log)],
     [KEPT, points(curves.kept)],
   ]);
-  return growthOf(sizes, minutes).flatMap(({ isTooLarge, text }) => (isTooLarge ? text.split(":")[0]! : []));
+  return growthOf(sizes, minutes, "crash").flatMap(({ isTooLarge, text }) => (isTooLarge ? text.split(":")[0]! : []));
 }
 
 it("growth in the first minutes and short peaks pass", () => {
   const heap: Curve = (minute) => 20 * Math.min(minute, 8) + (minute % 2 < 1 ? 10 * minute : 0);
-  expect(tooLarge({ heap, disk: heap })).toEqual([]);
+  expect(tooLarge({ heap, state: heap, log: heap })).toEqual([]);
 });
 
-it("a heap or a disk that keeps growing fails", () => {
+it("a heap or a state that keeps growing fails", () => {
   expect(tooLarge({ heap: (minute) => 3 * minute })).toEqual(["heap of r1"]);
-  expect(tooLarge({ disk: (minute) => 5 * minute })).toEqual(["disk of r1"]);
+  expect(tooLarge({ state: (minute) => 64 + 5 * minute })).toEqual(["state of r1"]);
 });
 
 it("a longer run finds a slower leak", () => {
@@ -31,10 +33,27 @@ it("a longer run finds a slower leak", () => {
 });
 
 it("growth passes only as far as the kept data explain it", () => {
-  const kept: Curve = (minute) => 2 * minute;
-  expect(tooLarge({ heap: (minute) => 6 * minute, disk: (minute) => 20 * minute, kept })).toEqual(["disk of r1"]);
+  const [kept, heap, state] = [0.5, 3, 20].map(
+    (rate): Curve =>
+      (minute) =>
+        rate * minute,
+  ) as [Curve, Curve, Curve];
+  expect(tooLarge({ heap, state, kept })).toEqual(["state of r1"]);
+});
+
+it("kept data that the clients do not explain fail", () => {
+  expect(tooLarge({ kept: (minute) => minute })).toEqual([KEPT]);
+});
+
+it("a log that stays above its limit fails, also if it falls before the end", () => {
+  expect(tooLarge({ log: (minute) => (minute < 15 ? 30 * minute : 50) })).toEqual(["log of r1"]);
+});
+
+it("the limits of the log are those of the docs", () => {
+  const page = readFileSync(new URL("../../../../docs/reference/replica.md", import.meta.url), "utf8");
+  expect(page).toContain(`| one member | ${LOG_MIB_MAX.crash} MiB | ${LOG_MIB_MAX.byzantine} MiB |`);
 });
 
 it("a window without a sample is an error", () => {
-  expect(() => growthOf(new Map(), 20)).toThrow("has no sample");
+  expect(() => growthOf(new Map(), 20, "crash")).toThrow("has no sample");
 });

@@ -1,7 +1,7 @@
 // The requests that clients send to shared keys, and their history. All written values differ.
 //
 // A register can hide a lost write behind the next one. A list cannot, because the last read returns all its elements.
-import { HistoryRecorder, type Rng, type Value } from "@quorate/sim";
+import { HistoryRecorder, type ProcessName, type Rng, type Value } from "@quorate/sim";
 import type { Failure } from "./failure.ts";
 import type { Journal } from "./journal.ts";
 
@@ -26,6 +26,8 @@ const REQUESTS_PER_KEY = 200;
 
 export class KeyHistory {
   readonly recorder = new HistoryRecorder();
+  /** The processes whose `cas` has found another value. In a history, such a request looks like a rejected one. */
+  readonly mismatches = new Set<ProcessName>();
   readonly #journal: Journal;
   readonly #counts: Record<KeyKind, number> = { register: 0, list: 0, etcd: 0 };
   /** By key: a recent value, with which a comparison can succeed. */
@@ -66,6 +68,7 @@ export class KeyHistory {
     }
     if (request.f === "read") this.recorder.complete({ ...end, type: "ok", value: result.value });
     else this.recorder.complete({ ...end, type: result.value === false ? "fail" : "ok" });
+    if (result.value === false) this.mismatches.add(process);
     const seen = request.f === "read" ? result.value : request.f === "cas" ? request.value[1] : request.value;
     if (typeof seen === "string" && result.value !== false) this.#recent.set(request.key, seen);
     return undefined;

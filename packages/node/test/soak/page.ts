@@ -31,7 +31,7 @@ export function drawPage(title: string, summary: readonly string[], journal: Jou
     return { name, values: steps.map((values) => (last = sum(values) ?? last)) };
   };
   const chart = (name: string, ...lines: Series[]): string => {
-    const most = Math.max(1, ...lines.flatMap(({ values }) => values));
+    const most = Math.max(2, ...lines.flatMap(({ values }) => values));
     const unit = 2 * 10 ** Math.floor(Math.log10(most / 2));
     return lineChart(name, "minutes", xs, Math.ceil(most / unit) * unit, lines);
   };
@@ -42,6 +42,10 @@ export function drawPage(title: string, summary: readonly string[], journal: Jou
       highest,
       2 ** 20,
     );
+  const members = (part: string): Series[] => [
+    size("r1", new RegExp(`^${part} of r1$`)),
+    size("largest other", new RegExp(`^${part} of r(?!1$)`)),
+  ];
   const rate = (name: string, points: readonly Point[]): Series =>
     series(name, points, ({ length }) => length / (60 * STEP_MINUTES));
   const all = [...requests.values()];
@@ -57,12 +61,9 @@ export function drawPage(title: string, summary: readonly string[], journal: Jou
     `<h1>${title}: ${problems.length === 0 ? "passed" : "failed"}</h1>`,
     `<pre>${escaped([...problems, ...summary])}</pre>`,
     "<h2>Heap and disk</h2><p>r1 is never replaced, and keeps its process after the first minutes.</p>",
-    chart(
-      "Heap and buffers after a garbage collection, MiB",
-      size("r1", /^heap of r1$/),
-      size("largest other", /^heap of r(?!1$)/),
-    ),
-    chart("Disk, MiB", size("r1", /^disk of r1$/), size("largest other", /^disk of r(?!1$)/)),
+    chart("Heap and buffers after a garbage collection, MiB", ...members("heap")),
+    chart("Disk: the log, MiB", ...members("log")),
+    chart("Disk: the state and the other files, MiB", ...members("state")),
     chart("Kept data, MiB", size("backup", new RegExp(KEPT))),
     "<h2>Requests</h2>",
     chart(

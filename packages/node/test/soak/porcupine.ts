@@ -2,43 +2,47 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type HistoryEvent, judgeHistory, type Operation, pairOperations } from "@quorate/sim";
+import { judgeHistory, type Operation, pairOperations } from "@quorate/sim";
 import { temporaryDirectory } from "@quorate/test-kit";
+import type { KeyHistory } from "./key-history.ts";
+
+type History = Pick<KeyHistory, "mismatches" | "recorder">;
 
 /** Builds the checker. The result returns the problems of a history. */
-export function buildPorcupine(): (events: readonly HistoryEvent[]) => readonly string[] {
+export function buildPorcupine(): (history: History) => readonly string[] {
   const program = join(temporaryDirectory("porcupine"), "porcupine");
   const cwd = fileURLToPath(new URL("porcupine", import.meta.url));
   execFileSync("go", ["build", "-buildvcs=false", "-o", program, "."], { cwd, stdio: ["ignore", 2, 2] });
-  return (events) => {
-    const operations = pairOperations(events);
-    const input = JSON.stringify(inputOf(operations));
+  return ({ mismatches, recorder }) => {
+    const operations = pairOperations(recorder.events);
+    const input = JSON.stringify(inputOf(operations, mismatches));
     const results: Record<string, string> = JSON.parse(execFileSync(program, { input, encoding: "utf8" }));
     return Object.entries(results).flatMap(([key, result]) => {
       if (result === "Ok") return [];
       if (result !== "Illegal") return `Porcupine has not decided the history of ${key} in time`;
       const { verdict } = judgeHistory(operations.filter((operation) => operation.key === key));
-      const reason = verdict.kind === "holds" ? "the checker of the simulator accepts it" : verdict.report;
+      const reason = verdict.kind === "holds" ? "a comparison has failed although the value was equal" : verdict.report;
       return `Porcupine: the history of ${key} is not linearizable\n${reason}`;
     });
   };
 }
 
 /** By key, for porcupine/main.go. Its state is a text: a value, or the elements of a list with a space after each. */
-function inputOf(operations: readonly Operation[]): Record<string, object[]> {
+function inputOf(operations: readonly Operation[], mismatches: History["mismatches"]): Record<string, object[]> {
   const seen = new Set<string>();
   for (const { f, key, value } of operations)
     if (f === "read" && Array.isArray(value)) for (const element of value) seen.add(`${key} ${element}`);
   const keys: Record<string, object[]> = {};
-  for (const { end, f, key, outcome, start, value } of operations) {
+  for (const { end, f, key, outcome, process, start, value } of operations) {
     const isUnknown = outcome === "info";
-    if (outcome === "fail" || (isUnknown && f === "read")) continue;
+    const isMismatch = mismatches.has(process);
+    if ((outcome === "fail" && !isMismatch) || (isUnknown && f === "read")) continue;
     // Such an append always fits at the end. Each one would multiply the orders that the checker tries.
     if (isUnknown && f === "append" && !seen.has(`${key} ${value}`)) continue;
     const [expected, next] = f === "cas" ? (value as readonly string[]) : ["", f === "append" ? [value] : value];
     const text = Array.isArray(next) ? next.map((element) => `${element} `).join("") : (next ?? "");
     (keys[key] ??= []).push({
-      f,
+      f: isMismatch ? "mismatch" : f,
       expected,
       value: text,
       isUnknown,

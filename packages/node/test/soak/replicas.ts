@@ -10,7 +10,7 @@ import { pause, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-
 import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import type { ClusterMessage } from "../../src/cli/start/local-faults.ts";
 import { type Journal, PATIENCE_MS } from "./journal.ts";
-import { connectAs, FIRST_USER, KEYS, otherUsers } from "./users.ts";
+import { connectAs, FIRST_USER, KEYS, otherUsers, PROGRAMS } from "./users.ts";
 
 export type Mode = "crash" | "byzantine";
 
@@ -129,6 +129,13 @@ export class Replicas {
     if (state !== "approved") throw new Error(`the vote ${id} on ${words.join(" ")} is ${state}`);
   }
 
+  /** Undefined if the connection fails. A replica that was frozen closes its idle connections when it continues. */
+  get(index: number, path: string): Promise<{ readonly status: number; readonly text: string } | undefined> {
+    return fetch(this.cluster.httpUrl(index) + path, { headers: { authorization: `Bearer ${PROGRAMS.token}` } })
+      .then(async (response) => ({ status: response.status, text: await response.text() }))
+      .catch(() => undefined);
+  }
+
   async start(index: number): Promise<void> {
     await this.cluster.start(index, [], this.entry);
     this.#watch(index);
@@ -170,7 +177,9 @@ export class Replicas {
       if (kind !== "heap" || this.#mayEnd.has(child)) return;
       this.#journal.measure(`heap of ${nameOf(index)}`, bytes);
       try {
-        this.#journal.measure(`disk of ${nameOf(index)}`, this.cluster.diskBytes(index));
+        const [all, log] = [this.cluster.diskBytes(index), this.cluster.diskBytes(index, "log-")];
+        this.#journal.measure(`log of ${nameOf(index)}`, log);
+        this.#journal.measure(`state of ${nameOf(index)}`, all - log);
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
       }

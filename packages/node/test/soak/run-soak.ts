@@ -50,7 +50,7 @@ export async function runSoak(options: SoakOptions): Promise<readonly string[]> 
   const measuring = setInterval(() => replicas.measure(), MEASURE_MS);
   try {
     await Promise.race([runAndCheck(soak, options), journal.aborted]);
-    const growth = growthOf(journal.sizes, minutes);
+    const growth = growthOf(journal.sizes, minutes, mode);
     for (const { isTooLarge, text } of growth) if (isTooLarge) journal.problem(`too much growth: ${text}`);
     summary.push(...(growth.length > 0 ? growth.map(({ text }) => text) : ["the run is too short to check growth"]));
   } catch (error) {
@@ -59,9 +59,9 @@ export async function runSoak(options: SoakOptions): Promise<readonly string[]> 
   journal.isOver = true;
   clearInterval(measuring);
 
-  const events = [...soak.history.recorder.events];
+  const { events } = soak.history.recorder;
   writeFileSync(join(folder, "history.jsonl"), printHistory(events));
-  for (const problem of checkHistory(events)) journal.problem(problem);
+  for (const problem of checkHistory(soak.history)) journal.problem(problem);
   summary.push(`Porcupine has checked a history of ${events.length} events`, ...describeRequests(journal));
   for (const line of summary) print(line);
   writeFileSync(join(folder, "index.html"), drawPage(`Soak in ${mode} mode, seed ${seed}`, summary, journal));

@@ -4,7 +4,7 @@ import { SEED, temporaryDirectory, WITH_LARGE_PROGRAMS } from "@quorate/test-kit
 import { beforeAll, describe, expect, it } from "vitest";
 import { buildPorcupine } from "./porcupine.ts";
 
-type Step = readonly [f: Invocation["f"], value: Value, type?: "fail" | "info"];
+type Step = readonly [f: Invocation["f"], value: Value, type?: "fail" | "info" | "mismatch"];
 
 describe.runIf(WITH_LARGE_PROGRAMS)("the soak", () => {
   let check: ReturnType<typeof buildPorcupine>;
@@ -15,17 +15,21 @@ describe.runIf(WITH_LARGE_PROGRAMS)("the soak", () => {
   /** Each step ends before the next one begins. */
   function problemsOf(steps: readonly Step[]): readonly string[] {
     const recorder = new HistoryRecorder();
+    const mismatches = new Set<number>();
     for (const [process, [f, value, type = "ok" as const]] of steps.entries()) {
       recorder.invoke({ process, f, key: "k", value: f === "read" ? null : value, time: 0 });
-      recorder.complete({ process, type, value, time: 0 });
+      recorder.complete({ process, type: type === "mismatch" ? "fail" : type, value, time: 0 });
+      if (type === "mismatch") mismatches.add(process);
     }
-    return check(recorder.events);
+    return check({ recorder, mismatches });
   }
 
   it.each<[string, ...Step[]]>([
     ["an unknown write that is applied late", ["write", "a", "info"], ["read", null], ["read", "a"]],
     ["unknown appends of which one is applied", ["append", "a", "info"], ["append", "b", "info"], ["read", ["b"]]],
     ["an unknown comparison that has failed", ["write", "a"], ["cas", ["b", "c"], "info"], ["read", "a"]],
+    ["a comparison that fails with another value", ["write", "a"], ["cas", ["b", "c"], "mismatch"]],
+    ["a rejected comparison with the same value", ["write", "a"], ["cas", ["a", "c"], "fail"]],
     ["a read without an answer", ["write", "a"], ["read", null, "info"]],
   ])("accepts %s", (_, ...steps) => {
     expect(problemsOf(steps)).toEqual([]);
@@ -37,6 +41,7 @@ describe.runIf(WITH_LARGE_PROGRAMS)("the soak", () => {
     ["a rejected write that is applied", ["write", "a", "fail"], ["read", "a"]],
     ["a stale read", ["write", "a"], ["write", "b"], ["read", "a"]],
     ["a comparison that succeeds with another value", ["write", "a"], ["cas", ["b", "c"]]],
+    ["a comparison that fails with the same value", ["write", "a"], ["cas", ["a", "c"], "mismatch"]],
   ])("refuses %s", (_, ...steps) => {
     expect(problemsOf(steps)).toEqual([expect.stringContaining("the history of k is not linearizable")]);
   });
@@ -48,7 +53,7 @@ describe.runIf(WITH_LARGE_PROGRAMS)("the soak", () => {
     for (const process of elements) recorder.complete({ process, type: "ok", time: 0 });
     recorder.invoke({ process: 0, f: "read", key: "k", value: null, time: 0 });
     recorder.complete({ process: 0, type: "ok", value: elements.toReversed(), time: 0 });
-    expect(check(recorder.events)).toEqual([]);
+    expect(check({ recorder, mismatches: new Set() })).toEqual([]);
   });
 
   it("fails if one acknowledged write is lost", { timeout: 900_000 }, async () => {

@@ -44,6 +44,8 @@ func modelOf(operations []operation) porcupine.Model {
 					return true, op.Value
 				}
 				return op.IsUnknown, before
+			case "mismatch":
+				return op.Expected != before, before
 			}
 			panic("unknown operation " + op.F)
 		},

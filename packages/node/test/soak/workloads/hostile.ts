@@ -5,12 +5,12 @@ import { pause, RespClient } from "@quorate/test-kit";
 import type { Words } from "../../kernel/examples.ts";
 import { worstInputs } from "../../kernel/hostile-tenant.ts";
 import { Failure } from "../failure.ts";
+import { HOSTILE_BYTES, KEPT } from "../growth.ts";
 import { LASTING, nameOf } from "../replicas.ts";
 import type { Soak, Workload } from "../soak.ts";
 
 const NAME = "hostile tenant";
 const TOKEN = "eve".padEnd(32, "0");
-const BYTES = String(64 * 2 ** 20);
 const ATTACK_MINUTES = 1.25;
 const PAUSE_MINUTES = 0.75;
 const STEP_MS = 500;
@@ -49,7 +49,7 @@ export function hostile({ journal, replicas, rng }: Soak): Workload {
     isOccasional: true,
     async run() {
       while (!journal.isOver) {
-        await replicas.run("TENANT.SET", "noisy", "BYTES", BYTES);
+        await replicas.run("TENANT.SET", "noisy", "BYTES", String(HOSTILE_BYTES));
         await replicas.run(
           "USER.SET",
           "eve",
@@ -67,7 +67,11 @@ export function hostile({ journal, replicas, rng }: Soak): Workload {
         });
         await replicas.run("USER.DROP", "eve", "CASCADE");
         await replicas.run("TENANT.DROP", "noisy");
+        // The second backup from now begins without the tenant's data, also on a slow machine.
+        const backups = () => journal.sizes.get(KEPT)?.length ?? 0;
+        const enough = backups() + 2;
         await during(PAUSE_MINUTES, async () => {});
+        while (backups() < enough && !journal.isOver) await pause(STEP_MS);
       }
     },
   };
