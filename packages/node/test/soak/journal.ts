@@ -3,8 +3,8 @@ import type { Client, Command, Outcome } from "@quorate/client";
 import { pause, waitUntil } from "@quorate/test-kit";
 import { type Failure, failureOf } from "./failure.ts";
 
-/** How long the cluster may need for anything, also on a busy machine. */
-export const PATIENCE_MS = 180_000;
+/** How long the cluster may need for anything. On a busy machine, the start of one replica has taken 100 s. */
+export const PATIENCE_MS = 360_000;
 const RETRY_MS = 200;
 
 export interface Point {

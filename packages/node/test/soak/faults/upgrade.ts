@@ -4,14 +4,17 @@ import { LEVEL_MAX } from "@quorate/core";
 import { waitUntil } from "@quorate/test-kit";
 import { bundleNextBuild } from "../../levels/bundle-next-build.ts";
 import { PATIENCE_MS } from "../journal.ts";
-import { nameOf } from "../replicas.ts";
+import { LASTING, nameOf } from "../replicas.ts";
 import type { Fault } from "../soak.ts";
+import { disposable } from "./victims.ts";
 
 const NEXT = LEVEL_MAX + 1;
 
-export const upgrade: Fault = async ({ journal, replicas, rng }) => {
+export const upgrade: Fault = async (soak) => {
+  const { journal, replicas, rng } = soak;
   replicas.entry = await bundleNextBuild();
-  for (const index of rng.shuffle(replicas.members)) {
+  // On a slow machine, a later restart of the lasting replica would empty its caches just before the first measurement.
+  for (const index of [LASTING, ...rng.shuffle(disposable(soak))]) {
     journal.note(`upgrade ${nameOf(index)}`);
     replicas.expectEnd(index);
     await replicas.cluster.stop(index);

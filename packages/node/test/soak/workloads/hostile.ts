@@ -1,41 +1,50 @@
 // A tenant sends the worst inputs of all features to the lasting replica. It has no quota of steps.
 // After each round, the administrator drops the tenant, so that the samples of its pause show what stays behind.
+import { once } from "node:events";
+import { fileURLToPath } from "node:url";
+import { DEFAULT_LIMITS } from "@quorate/core";
 import { tokenHash } from "@quorate/server";
-import { pause, RespClient } from "@quorate/test-kit";
-import type { Words } from "../../kernel/examples.ts";
-import { worstInputs } from "../../kernel/hostile-tenant.ts";
+import { pause, startProcess } from "@quorate/test-kit";
 import { Failure } from "../failure.ts";
 import { HOSTILE_BYTES, KEPT } from "../growth.ts";
 import { LASTING, nameOf } from "../replicas.ts";
 import type { Soak, Workload } from "../soak.ts";
+import type { AttackOutcome } from "./attacker.ts";
 
 const NAME = "hostile tenant";
 const TOKEN = "eve".padEnd(32, "0");
 const ATTACK_MINUTES = 1.25;
 const PAUSE_MINUTES = 0.75;
 const STEP_MS = 500;
+const WRITES_PER_LOOK = 10;
+const ATTACKER = [
+  "--conditions=@quorate/source",
+  ...["--import", import.meta.resolve("tsx")],
+  fileURLToPath(new URL("attacker.ts", import.meta.url)),
+];
 
-export function hostile({ journal, replicas, rng }: Soak): Workload {
-  const inputs = worstInputs(rng.integer(1e6));
+export async function hostile({ journal, replicas, rng }: Soak): Promise<Workload> {
+  const words = [String(rng.integer(1e6)), String(replicas.cluster.redisPort(LASTING)), TOKEN];
+  const attacker = startProcess([process.execPath, ...ATTACKER, ...words], { stdio: ["ignore", 2, 2, "ipc"] });
+  attacker.once("exit", (code, signal) => journal.abort(new Error(`the attacker has ended with ${code ?? signal}`)));
+  await once(attacker, "message");
 
-  /** Any reply is right. The server disconnects a client whose command is too large. */
-  async function attack(lines: readonly Words[]): Promise<void> {
-    let close = (): void => {};
-    try {
-      const eve = await RespClient.connect(
-        replicas.cluster.redisPort(LASTING),
-        undefined,
-        (destroy) => (close = destroy),
-      );
-      const reply = await eve.run("AUTH", TOKEN);
-      if (reply !== "OK") throw new Failure("fail", "NOAUTH", reply);
-      for (const words of lines) eve.send(words);
-      for (const _ of lines) await eve.wire();
-    } catch (error) {
-      if (!/closed the connection|ECONN/.test(String(error))) throw error;
-      throw new Failure("info", "CONNECTION", String(error));
-    } finally {
-      close();
+  async function attack(): Promise<void> {
+    attacker.send({});
+    const [{ failure }] = (await once(attacker, "message")) as [AttackOutcome];
+    if (failure !== undefined) throw new Failure(failure.type, failure.code, failure.message);
+  }
+
+  /** Writes until the large blocks have left the heap: after `gcDepth` rounds, or in the next epoch, whose rounds begin anew. */
+  async function displaceBlocks(): Promise<void> {
+    let first: number | undefined;
+    while (!journal.isOver) {
+      for (let count = 0; count < WRITES_PER_LOOK; count++) await replicas.run("INCR", "rounds");
+      const metrics = await replicas.get(LASTING, "/metrics");
+      if (metrics === undefined) continue;
+      const round = Number(/^quorate_round(?:{.*})? (\d+)$/m.exec(metrics.text)?.[1] ?? 0);
+      first ??= round;
+      if (round < first || round > first + DEFAULT_LIMITS.gcDepth) return;
     }
   }
 
@@ -61,17 +70,15 @@ export function hostile({ journal, replicas, rng }: Soak): Workload {
           "TENANT",
           "noisy",
         );
-        await during(ATTACK_MINUTES, () => {
-          const lines = inputs.next().value;
-          return journal.attempt(NAME, () => attack(lines));
-        });
+        await during(ATTACK_MINUTES, () => journal.attempt(NAME, attack));
         await replicas.run("USER.DROP", "eve", "CASCADE");
         await replicas.run("TENANT.DROP", "noisy");
         // The second backup from now begins without the tenant's data, also on a slow machine.
         const backups = () => journal.sizes.get(KEPT)?.length ?? 0;
         const enough = backups() + 2;
-        await during(PAUSE_MINUTES, async () => {});
+        await Promise.all([during(PAUSE_MINUTES, async () => {}), displaceBlocks()]);
         while (backups() < enough && !journal.isOver) await pause(STEP_MS);
+        replicas.measure();
       }
     },
   };
