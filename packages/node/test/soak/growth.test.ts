@@ -24,7 +24,7 @@ it("growth in the first minutes and short peaks pass", () => {
 
 it("a heap or a state that keeps growing fails", () => {
   expect(tooLarge({ heap: (minute) => 3 * minute })).toEqual(["heap of r1"]);
-  expect(tooLarge({ state: (minute) => 64 + 5 * minute })).toEqual(["state of r1"]);
+  expect(tooLarge({ state: (minute) => 128 + 5 * minute })).toEqual(["state of r1"]);
 });
 
 it("a longer run finds a slower leak", () => {
@@ -39,6 +39,11 @@ it("growth passes only as far as the kept data explain it", () => {
         rate * minute,
   ) as [Curve, Curve, Curve];
   expect(tooLarge({ heap, state, kept })).toEqual(["state of r1"]);
+});
+
+it("a state file that a peak of the data has enlarged passes", () => {
+  const kept: Curve = (minute) => (minute === 14 ? 82 : 1);
+  expect(tooLarge({ kept, state: (minute) => (minute < 14 ? 50 : 170) })).toEqual([]);
 });
 
 it("kept data that the clients do not explain fail", () => {

@@ -23,7 +23,9 @@ const KEPT_BYTES_PER_HOUR = 16 * MIB;
 const PER_KEPT_BYTE = 4;
 /** Compiled code and recent blocks. */
 const HEAP_NOISE = 16 * MIB;
-/** Pages that a flush replaces, or that a backup still reads. */
+/** A replaced value keeps its pages until the flush has ended, and while a backup reads it. */
+const STATE_COPIES = 2;
+/** Free pages that are too scattered for a large value. */
 const STATE_NOISE = 32 * MIB;
 
 export interface Growth {
@@ -48,6 +50,8 @@ export function growthOf(sizes: ReadonlyMap<string, readonly Point[]>, minutes: 
     return { text, isTooLarge: after > limit };
   };
   const explained = PER_KEPT_BYTE * Math.max(0, lowest(KEPT, minutes) - lowest(KEPT, FIRST_WINDOW_END));
+  // The backups can miss the moment at which the tenant is full.
+  const mostKept = Math.max(HOSTILE_BYTES, ...sizes.get(KEPT)!.map(({ value }) => value));
   // The log rises and falls with the checkpoints. It may exceed its limit for a short time, during a flush or a snapshot.
   const log = sizes.get("log of r1") ?? [];
   const lasting = Math.max(...log.map(({ minute }) => lowest("log of r1", minute)));
@@ -56,7 +60,7 @@ export function growthOf(sizes: ReadonlyMap<string, readonly Point[]>, minutes: 
     compare(KEPT, (before) => before + (KEPT_BYTES_PER_HOUR * minutes) / 60),
     compare("heap of r1", (before) => before + explained + HEAP_NOISE),
     // The file does not shrink, and the hostile tenant may first fill its quota after minute 10.
-    compare("state of r1", (before) => Math.max(before, HOSTILE_BYTES) + explained + STATE_NOISE),
+    compare("state of r1", (before) => Math.max(before, STATE_COPIES * mostKept) + explained + STATE_NOISE),
     {
       text: `log of r1: ${mib(lowest("log of r1", FIRST_WINDOW_END))} at minute 10, ${mib(lowest("log of r1", minutes))} at the end, at most ${mib(peak)}; for ${WINDOW_MINUTES} minutes ${mib(lasting)}, where the limit is ${mib(logLimit)}`,
       isTooLarge: lasting > logLimit,
