@@ -3,7 +3,6 @@ import { HistoryRecorder, type Invocation, type Value } from "@quorate/sim";
 import { SEED, temporaryDirectory, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
 import { buildPorcupine } from "./porcupine.ts";
-import { runSoak } from "./run-soak.ts";
 
 type Step = readonly [f: Invocation["f"], value: Value, type?: "fail" | "info" | "mismatch"];
 
@@ -58,6 +57,8 @@ describe.runIf(WITH_LARGE_PROGRAMS)("the soak", () => {
   });
 
   it("fails if one acknowledged write is lost", { timeout: 900_000 }, async () => {
+    // Loaded here, because its clients take seconds to load, also if the test is skipped.
+    const { runSoak } = await import("./run-soak.ts");
     const folder = temporaryDirectory("results");
     const problems = await runSoak({ mode: "crash", minutes: 1, seed: SEED, hasCanary: true, folder, print() {} });
     expect(problems).toEqual([expect.stringMatching(/^Porcupine: the history of list:\d+ is not linearizable/)]);
