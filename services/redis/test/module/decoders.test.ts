@@ -101,3 +101,12 @@ describe("a word of 8 MiB", () => {
     expect(longest).toBeLessThan(128);
   });
 });
+
+it("RESTORE accepts the dump of a stream whose entry has the highest count of deliveries", () => {
+  const driver = new Driver();
+  const claim = "XCLAIM s g c 0 1-1";
+  for (const line of ["XADD s 1-1 a b", "XGROUP CREATE s g 0", `${claim} FORCE RETRYCOUNT ${2 ** 53 - 1}`, claim])
+    driver.cli(line);
+  const dump = driver.run("DUMP", "s");
+  expect(driver.run("RESTORE", "copy", "0", dump.kind === "bulk" ? dump.value : "").kind).toBe("simple");
+});

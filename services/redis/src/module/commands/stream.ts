@@ -309,7 +309,9 @@ export class Stream {
   /** Adds or replaces a pending entry. `before` is the current one; undefined if it is new. */
   savePending(group: Group, { id, consumer, deliveredAt, deliveries }: Pending, before: Pending | undefined): void {
     const members = membersOf(group);
-    this.#state.put(`${members}p${id}`, u48(consumer) + u48(deliveredAt) + varint(deliveries));
+    // RESTORE accepts no higher count.
+    const count = Math.min(deliveries, Number.MAX_SAFE_INTEGER);
+    this.#state.put(`${members}p${id}`, u48(consumer) + u48(deliveredAt) + varint(count));
     if (before?.consumer === consumer) return;
     if (before !== undefined) this.#state.delete(`${members}q${u48(before.consumer)}${id}`);
     this.#state.put(`${members}q${u48(consumer)}${id}`);
