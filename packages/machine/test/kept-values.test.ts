@@ -1,7 +1,17 @@
-// The kernel reads kept replies, and packs its counts, outside of all units of work. An exception there would stop each replica.
+// The kernel hashes replies, reads kept ones, and packs its counts outside of all units of work. An exception there would stop each replica.
 import { Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
-import { expect, it } from "vitest";
-import { type CommandDefinition, integer, NO_KEYS, OK, printReply } from "../src/index.ts";
+import { describe, expect, it } from "vitest";
+import {
+  array,
+  type CommandDefinition,
+  integer,
+  NO_KEYS,
+  OK,
+  POSTPONED,
+  printReply,
+  type Reply,
+  replyBytes,
+} from "../src/index.ts";
 
 function driverWith(run: CommandDefinition["run"]): Driver {
   const command = {
@@ -49,4 +59,46 @@ it("a negative size of the data reaches the store and comes back", () => {
   });
   driver.run("FAULTY.RUN");
   expect(new Driver({ store: driver.store }).cli("EVICTION.GET")).toContain("-1000");
+});
+
+describe("long errors have the limits of replies", () => {
+  const LIMITS = { replyBytesMax: 400_000, replyBytesPerCommit: 200_000 };
+  /** Its error quotes the name. */
+  const failing = (bytes: number): string[] => [
+    "FUNCTION",
+    "LOAD",
+    `#!lua name=a\nlocal x = redis[("a"):rep(${bytes})]`,
+  ];
+  const sizeOf = (replies: readonly Reply[]): number => replyBytes(array(replies), Infinity);
+
+  it("in a commit with many commands", () => {
+    const replies = new Driver({ config: LIMITS }).commit(Array(200).fill(failing(16_000)));
+    expect(sizeOf(replies)).toBeLessThan(2 * LIMITS.replyBytesMax);
+    expect(replies.at(-1)).toBe(POSTPONED);
+  });
+
+  it.each([
+    [
+      "a transaction",
+      [
+        "TXN.EXEC",
+        "0",
+        ...Array(200)
+          .fill(["3", ...failing(16_000)])
+          .flat(),
+      ],
+    ],
+    ["a script", ["EVAL", "for i = 1, 200 do redis.pcall('EXPIRE', 'k', 1, ('a'):rep(16000)) end", "0"]],
+  ])("in %s", (_, words) => {
+    expect(printReply(new Driver({ config: LIMITS }).run(...words)).slice(0, 200)).toMatch(/^\(error\).* 200000 bytes/);
+  });
+
+  it("in the session of a tenant", () => {
+    const driver = new Driver();
+    for (const line of ["TENANT.SET shop BYTES 10000", "USER.RULES root", "USER.SET ann +@all TENANT shop"])
+      driver.cli(line);
+    driver.user = "ann";
+    const session = { id: JSON.parse(driver.cli("SESSION.OPEN")), sequence: 1, acknowledgedUpTo: 0 };
+    expect(sizeOf(driver.apply([encoded(failing(100_000), { user: "ann", session })]))).toBeLessThan(10_000);
+  });
 });

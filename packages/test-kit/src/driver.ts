@@ -9,6 +9,7 @@ import {
   PUBLIC_KEY_BYTES,
 } from "@quorate/core";
 import {
+  array,
   Batch,
   byteString,
   bytesOf,
@@ -28,6 +29,7 @@ import {
   printReply,
   RESUME,
   type Reply,
+  replyBytes,
   type Store,
   Unpacker,
   utf8,
@@ -72,6 +74,9 @@ export const moduleOf = (family: CommandFamily): Module => ({ name: family.name,
 
 /** For tests that reach the limit of steps often. At the default, each time takes seconds. */
 export const FEW_STEPS = { stepsPerCommand: 200_000, stepsPerQuery: 200_000 } as const;
+
+/** With its place in a list. */
+const SHORT_REPLY_BYTES = 1024 + 64;
 
 export interface DriveOptions extends Partial<MachineOptions> {
   /** Log time of the first commit. */
@@ -137,11 +142,18 @@ export class Driver {
       const { done, value: applied } = steps.next();
       if (done !== true) this.paused?.();
       else {
+        this.#checkSize(applied.replies[0]!);
         this.nextDeadline = applied.nextDeadline;
         this.#mustResume = applied.replies[0]!.includes(POSTPONED);
         return applied.replies[0]!.slice(resumption.length);
       }
     }
+  }
+
+  /** All replies of a commit are in memory together, also errors. One command may be large, and each one may have a short reply. */
+  #checkSize(replies: readonly Reply[]): void {
+    const bytesMax = 2 * this.machine.config.replyBytesPerCommit + SHORT_REPLY_BYTES * (replies.length + 1);
+    if (replyBytes(array(replies), bytesMax) > bytesMax) throw new Error(`the replies exceed ${bytesMax} bytes`);
   }
 
   /** Applies a commit with one command. */

@@ -5,7 +5,7 @@ import { InvariantError } from "@quorate/core";
 import { POSTPONED } from "../accounts/postponed.ts";
 import { DeclaredError, Interruption, OverBudget } from "../base/command-error.ts";
 import { errors } from "../base/errors.ts";
-import type { ErrorReply } from "../base/reply.ts";
+import { type ErrorReply, replyBytes } from "../base/reply.ts";
 import { StoreFailure } from "../store/store.ts";
 import type { CommandContext } from "./module.ts";
 import type { Outcome } from "./task.ts";
@@ -36,8 +36,9 @@ function contain(work: Work, context: Executor): Outcome {
   try {
     context.databases.select(work.database);
     return { kind: "done", reply: work.run() };
-  } catch (error) {
+  } catch (thrown) {
     context.savepoints.rollback(before);
+    const error = withinReplyLimit(thrown, work);
     const isOverLimit = error instanceof OverBudget;
     if (isOverLimit && (error.declared === POSTPONED || !budget.isWhole) && work.grant === "share") return POSTPONEMENT;
     return { kind: "failed", reply: failureOf(error, work.command?.words[0] ?? work.kind, context), isOverLimit };
@@ -46,6 +47,12 @@ function contain(work: Work, context: Executor): Outcome {
     if (!isOutermost) context.savepoints.release(before);
     context.databases.select(outer);
   }
+}
+
+/** An error can quote an argument or the result of a program. So it has the limit of any other reply. */
+function withinReplyLimit(error: unknown, { replyBytesMax }: Work): unknown {
+  const isTooLarge = error instanceof DeclaredError && replyBytes(error.declared, replyBytesMax) > replyBytesMax;
+  return isTooLarge ? new OverBudget(errors.replyTooLarge.reply(replyBytesMax)) : error;
 }
 
 /**

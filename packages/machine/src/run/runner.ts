@@ -429,6 +429,7 @@ export class Runner implements Executor {
       budget.step(FAILURE_STEPS);
       const reply = failureOf(error, words[0] ?? "", this);
       for (const watcher of this.watchers.values()) watcher.failed(found, words, this.meta.database, reply);
+      this.#countReply(reply, this.innerReplyBytes);
       return reply;
     } finally {
       if (before !== undefined) this.savepoints.release(before);
@@ -517,6 +518,12 @@ export class Runner implements Executor {
     const inner = this.innerReplyBytes;
     const reply = runWithinLimits(this, command, words);
     for (const watcher of this.watchers.values()) watcher.succeeded(command, words);
+    this.#countReply(reply, inner);
+    return reply;
+  }
+
+  /** `inner` is the size of the replies of nested commands before this command. */
+  #countReply(reply: Reply, inner: number): void {
     const { replyBytesMax } = this.#work;
     const bytes = replyBytes(reply, replyBytesMax);
     // The reply of this command usually contains the replies of its nested commands. They are not counted twice.
@@ -525,7 +532,6 @@ export class Runner implements Executor {
       throw new OverBudget(errors.replyTooLarge.reply(replyBytesMax));
     // The digest of the commit covers the replies.
     if (this.#depth === 0) this.budget.readBytes(bytes);
-    return reply;
   }
 
   #enterScript(): void {
