@@ -18,7 +18,7 @@
 //    group over it, and never spread a list of any length into a call: both use the stack.
 // 6. Write examples. The tests run them in order on an empty machine and compare the output exactly.
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
-// 8. After the first release, each change of a result or a record needs a feature level: see CONTRIBUTING.md.
+// 8. Each change of a result or a record needs a feature level: see CONTRIBUTING.md.
 
 import type { CommitIndex, Level, MemberNumber, Millis } from "@quorate/core";
 import type { Deadline } from "../accounts/deadlines.ts";
