@@ -199,6 +199,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     });
     this.#source = new Source({
       ...common,
+      loop,
       isRunning: () => this.#running !== undefined || this.#observation.isCurrent,
       ageMs: () => (this.role === "observer" ? observation.ageMs : serves(this.availability) ? 0 : AGE_MS_MAX),
       relay: () => observation.relay,
@@ -228,6 +229,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#attester = new Attester({
       attest: (question) => this.#attest(question),
       isReached: ({ last, topic }) => last <= (topic === "chain" ? machine.chain.length : history.index),
+      loop,
       send,
     });
     const submit = (command: Uint8Array, ticket: ReportTicket): void =>

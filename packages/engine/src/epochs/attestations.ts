@@ -13,6 +13,8 @@ import {
   signedStake,
   Writer,
 } from "@quorate/core";
+import { Budget, BudgetQueue } from "../budget.ts";
+import type { Loop } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
 import type { Ends } from "./ends.ts";
 import { ATTEST, ATTESTATION, type Claim, type Frame, type FrameOf, type Question, writeClaim } from "./frames.ts";
@@ -23,7 +25,11 @@ const REQUESTS_MAX = 16;
 /** A request for a commit that is not applied yet waits so long. */
 export const ATTEST_MS_MAX: Millis = 1000;
 /** Shortest time between two attestations for one member. */
-const ATTEST_EVERY_MS = 2;
+export const ATTEST_EVERY_MS: Millis = 2;
+/** The requests that a source sends in such a burst fit into `REQUESTS_MAX`. */
+export const ATTEST_BURST_MS: Millis = 20;
+/** The share of the time for the attestations of all members. */
+const ATTEST_SHARE = 1 / 4;
 
 /**
  * `epoch` is that of the claim's last commit. A member that has missed an End may have a false state, and names an earlier epoch.
@@ -97,6 +103,7 @@ interface Requests {
 }
 
 interface AttesterPorts {
+  readonly loop: Loop;
   /** Whether the state has reached the subject. */
   isReached(question: Question): boolean;
   /** The own signature of the answer; undefined if this replica cannot give it. */
@@ -108,12 +115,15 @@ interface AttesterPorts {
 export class Attester {
   readonly #ports: AttesterPorts;
   readonly #requests = new Map<MemberNumber, Requests>();
+  readonly #budget: Budget;
+  readonly #queue = new BudgetQueue();
   wakeAt: Millis = Number.POSITIVE_INFINITY;
   /** A request waits for a commit. */
   isWaiting = false;
 
   constructor(ports: AttesterPorts) {
     this.#ports = ports;
+    this.#budget = new Budget(ports.loop, ATTEST_SHARE, ATTEST_BURST_MS);
   }
 
   requested(from: MemberNumber, question: Question, now: Millis): void {
@@ -127,19 +137,21 @@ export class Attester {
   }
 
   run(now: Millis): void {
-    const { attest, isReached, send } = this.#ports;
+    const { attest, isReached, loop, send } = this.#ports;
     this.wakeAt = Number.POSITIVE_INFINITY;
     this.isWaiting = false;
-    for (const [member, requests] of this.#requests) {
+    for (const [member, requests] of this.#queue.sorted(this.#requests)) {
       requests.waiting = requests.waiting.filter(({ until }) => until > now);
       const findDue = (): number => requests.waiting.findIndex(({ question }) => isReached(question));
-      if (findDue() >= 0 && now >= requests.allowedAt) {
+      if (findDue() >= 0 && now >= requests.allowedAt && this.#queue.admits(member, this.#budget, now)) {
+        const startedAt = loop.now();
         const { question } = requests.waiting.splice(findDue(), 1)[0]!;
         const signature = attest(question);
         if (signature !== undefined) send(member, { ...question, kind: ATTESTATION, signature });
         requests.allowedAt = now + ATTEST_EVERY_MS;
+        this.#budget.charge(startedAt);
       }
-      if (findDue() >= 0) this.wakeAt = Math.min(this.wakeAt, requests.allowedAt);
+      if (findDue() >= 0) this.wakeAt = Math.min(this.wakeAt, Math.max(requests.allowedAt, this.#budget.dueAt));
       this.isWaiting ||= requests.waiting.length > 0;
     }
   }

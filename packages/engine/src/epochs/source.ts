@@ -3,10 +3,21 @@
 //
 //   waiting ──► attesting ──► sending: an offer with its proof, then its pieces ──► waiting, until the follower has caught up
 //      └────────────┴──► no offer
+//
+// An honest follower rarely asks for a commit twice. So repeated requests have their own, small budget of time.
 import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
+import { Budget, BudgetQueue } from "../budget.ts";
 import type { Relay } from "../observers/relay.ts";
-import type { Ticket } from "../ports.ts";
-import { ATTEST_MS_MAX, Collection, type CollectorPorts, statementOf, suffices } from "./attestations.ts";
+import type { Loop, Ticket } from "../ports.ts";
+import {
+  ATTEST_BURST_MS,
+  ATTEST_EVERY_MS,
+  ATTEST_MS_MAX,
+  Collection,
+  type CollectorPorts,
+  statementOf,
+  suffices,
+} from "./attestations.ts";
 import {
   type ATTESTATION,
   type Attested,
@@ -32,6 +43,9 @@ const OFFERED_BYTES_PER_MS = 128 * 1024;
 const STREAM_MS = 5000;
 /** A stream ends if the follower confirms no piece in this time. */
 const IDLE_MS = 30_000;
+/** Shares of the time for offers of commits that are new to their follower, and for repeated ones. */
+const NEW_SHARE = 1 / 2;
+const REPEATED_SHARE = 1 / 8;
 
 type Request = FrameOf<typeof FOLLOW>;
 
@@ -60,6 +74,7 @@ interface Stream {
 
 interface SourcePorts<T extends Ticket> extends CollectorPorts {
   readonly history: History<T>;
+  readonly loop: Loop;
   isRunning(): boolean;
   /** Time since this replica was last known to be up to date. */
   ageMs(): Millis;
@@ -72,12 +87,19 @@ export class Source<T extends Ticket> {
   readonly #streams = new Map<MemberNumber, Stream>();
   /** By follower: the earliest time of its next offer. */
   readonly #allowedAt = new Map<MemberNumber, Millis>();
+  /** By follower: the highest commit that any of its streams has reached. */
+  readonly #reached = new Map<MemberNumber, CommitIndex>();
+  readonly #new: Budget;
+  readonly #repeated: Budget;
+  readonly #queue = new BudgetQueue();
   wakeAt: Millis = Number.POSITIVE_INFINITY;
   /** A stream waits for a commit. */
   isWaiting = false;
 
   constructor(ports: SourcePorts<T>) {
     this.#ports = ports;
+    this.#new = new Budget(ports.loop, NEW_SHARE, ATTEST_BURST_MS);
+    this.#repeated = new Budget(ports.loop, REPEATED_SHARE, ATTEST_BURST_MS);
   }
 
   requested(from: MemberNumber, request: Request, now: Millis): void {
@@ -108,7 +130,7 @@ export class Source<T extends Ticket> {
   run(now: Millis): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
     this.isWaiting = false;
-    for (const [follower, stream] of this.#streams) {
+    for (const [follower, stream] of this.#queue.sorted(this.#streams)) {
       if (stream.stage.kind === "waiting") this.#choose(follower, stream, now);
       if (stream.stage.kind === "attesting") this.#awaitProof(follower, stream, stream.stage, now);
       if (stream.stage.kind === "sending") this.#sendPieces(follower, stream, stream.stage, now);
@@ -127,7 +149,7 @@ export class Source<T extends Ticket> {
   }
 
   #choose(follower: MemberNumber, stream: Stream, now: Millis): void {
-    const { history, isRunning } = this.#ports;
+    const { ends, history, isRunning, loop } = this.#ports;
     const { index, request } = stream;
     const relay = this.#ports.relay();
     const until = Math.min(history.index, request.until || history.index);
@@ -143,7 +165,19 @@ export class Source<T extends Ticket> {
       this.isWaiting = true;
       return;
     }
+    const reached = this.#reached.get(follower) ?? 0;
+    const budget = index < reached ? this.#repeated : this.#new;
+    if (!this.#queue.admits(follower, budget, now)) {
+      this.wakeAt = Math.min(this.wakeAt, budget.dueAt);
+      return;
+    }
+    const startedAt = loop.now();
     const bytes = relay ? this.#passOn(follower, stream, relay, until, now) : this.#attest(stream, until, now);
+    const { stage } = stream;
+    this.#reached.set(follower, Math.max(reached, stage.kind === "attesting" ? stage.claim.last : stream.index));
+    // Other members drop requests that come faster than they attest.
+    const hasAsked = stage.kind === "attesting" && !suffices(ends, stage.collection.signatures);
+    budget.charge(startedAt, hasAsked ? ATTEST_EVERY_MS / budget.share : 0);
     if (bytes === undefined) this.#refuse(follower, stream, true);
     else this.#allowedAt.set(follower, now + OFFER_EVERY_MS + bytes / OFFERED_BYTES_PER_MS);
   }

@@ -1,6 +1,6 @@
 import { Writer } from "@quorate/core";
 import { expect, it } from "vitest";
-import { CHUNK_REQUEST, PROGRESS, TARGET_REQUEST } from "../epochs/frames.ts";
+import { CHUNK_REQUEST, type Frame, NO_TARGET, PROGRESS, TARGET, TARGET_REQUEST } from "../epochs/frames.ts";
 import type { TransferStatus } from "../supervisor-interface.ts";
 import { type StateRequest, StateSource } from "./state-source.ts";
 
@@ -8,16 +8,11 @@ const KEY = Uint8Array.of(1);
 const EVERY_MS = 20_000;
 const MINUTES_MAX = 120;
 
-/** An observer sends a request every 20 s. Returns the minutes for which the source keeps its snapshot. */
-function minutesKept(requestOf: (nth: number) => StateRequest): number {
+function sourceOf(close: () => void, send: (to: number, frame: Frame) => void = () => undefined) {
   const entry = new Writer();
   for (const part of [KEY, new Uint8Array(8 * 2 ** 20)]) entry.sized(part);
   const pieces = [entry.finish()];
-  let isOpen = true;
-  const close = (): void => {
-    isOpen = false;
-  };
-  const source = new StateSource({
+  return new StateSource({
     ends: { epoch: { epoch: 0, start: 0, members: [] } },
     history: { index: 1, appliedAt: -1, stateClaim: () => ({ first: 0, last: 1, bytes: 0, digest: "", point: KEY }) },
     machine: { snapshot: () => ({ piecesFrom: () => pieces, close }) },
@@ -27,9 +22,17 @@ function minutesKept(requestOf: (nth: number) => StateRequest): number {
     at() {},
     mark() {},
     mayServe: () => true,
-    send() {},
+    send,
     sign: () => KEY,
   } as unknown as ConstructorParameters<typeof StateSource>[0]);
+}
+
+/** An observer sends a request every 20 s. Returns the minutes for which the source keeps its snapshot. */
+function minutesKept(requestOf: (nth: number) => StateRequest): number {
+  let isOpen = true;
+  const source = sourceOf(() => {
+    isOpen = false;
+  });
   source.requested(9, { kind: TARGET_REQUEST, id: 1, indexMin: 0, step: 1, resumes: false }, 0);
   source.run(0);
   let now = 0;
@@ -57,4 +60,42 @@ it("tiny reads and reports of progress extend a lease to an hour at most", () =>
   const status = {} as TransferStatus;
   expect(minutesKept(readsOf(1))).toBe(60);
   expect(minutesKept((skip) => ({ kind: PROGRESS, id: 1, place: { key: KEY, skip }, status }))).toBe(60);
+});
+
+/**
+ * Hostile observers send a request each second. From second 100 on, an honest one asks until it has a lease, and then reads
+ * 128 KiB each second for a minute. Returns the seconds that it has waited, and whether it has kept the lease.
+ */
+function besideHostile(count: number, requestOf: (second: number) => StateRequest) {
+  const [honest, size] = [9, 128 * 1024];
+  let [leasedAt, isKept, second] = [Number.POSITIVE_INFINITY, true, 0];
+  const source = sourceOf(
+    () => undefined,
+    (to, { kind }) => {
+      if (to === honest && kind === TARGET) leasedAt = second;
+      if (to === honest && kind === NO_TARGET && second > leasedAt) isKept = false;
+    },
+  );
+  for (; second < Math.min(600, leasedAt + 60); second++) {
+    const now = 1000 * second;
+    for (let peer = 10; peer < 10 + count; peer++) source.requested(peer, requestOf(second), now);
+    if (second > leasedAt) source.requested(honest, readsOf(size)(second - leasedAt - 1), now);
+    else if (second >= 100) source.requested(honest, RENEWAL, now);
+    source.run(now);
+  }
+  return { waited: leasedAt - 100, isKept };
+}
+
+const RENEWAL: StateRequest = { kind: TARGET_REQUEST, id: 1, indexMin: 0, step: 1, resumes: false };
+const reports = (skip: number): StateRequest =>
+  skip === 0 ? RENEWAL : { kind: PROGRESS, id: 1, place: { key: KEY, skip }, status: {} as TransferStatus };
+
+it.each([
+  { what: "16 peers renew their leases", count: 16, requestOf: () => RENEWAL, seconds: 30 },
+  { what: "16 peers report progress", count: 16, requestOf: reports, seconds: 0 },
+  { what: "64 peers ask for leases", count: 64, requestOf: () => RENEWAL, seconds: 30 },
+])("a waiting receiver gets a lease within $seconds s and keeps it when $what", ({ count, requestOf, seconds }) => {
+  const { isKept, waited } = besideHostile(count, requestOf);
+  expect(waited).toBeLessThanOrEqual(seconds);
+  expect(isKept).toBe(true);
 });

@@ -5,6 +5,7 @@
 // A lease outlives its link, so that a receiver can continue after its own restart. Only progress extends a lease.
 // The source cannot check reported progress, so the bytes that it has read also limit the lease.
 import type { CommitIndex, MemberNumber, Millis } from "@quorate/core";
+import { Budget } from "../budget.ts";
 import type { CollectorPorts } from "../epochs/attestations.ts";
 import {
   CHUNK_REQUEST,
@@ -28,6 +29,7 @@ import type { Tuning } from "../options.ts";
 import type { Loop, StateSnapshot, Ticket } from "../ports.ts";
 import type { SupervisedMachine, TransferStatus } from "../supervisor-interface.ts";
 import { replayMs } from "../sync/catch-up.ts";
+import { Admission } from "./admission.ts";
 import { FIRST_PLACE, isBefore, type Place, SnapshotReader } from "./snapshot-reader.ts";
 import { REPORT_EVERY_MS } from "./state-receiver.ts";
 import { isEndState, targetStatement } from "./target-search.ts";
@@ -35,8 +37,6 @@ import { isEndState, targetStatement } from "./target-search.ts";
 /** A receiver gets two snapshots in a second, and four at once. */
 const SNAPSHOT_EVERY_MS: Millis = 500;
 const SNAPSHOT_BURST_MS: Millis = 1500;
-/** Further replicas that are no members are refused. */
-const SNAPSHOTS_MAX = 16;
 const RESUMPTIONS_MAX = 2;
 /** A lease keeps its snapshot for at most so long, plus a millisecond for each byte of progress that the source has read. */
 const UNPAID_MS_MAX: Millis = 3_600_000;
@@ -45,7 +45,8 @@ const SCAN_BYTES = 1024 * 1024;
 const SCAN_WEIGHT = 0.25;
 /** Each request counts as at least so many bytes. */
 const REQUEST_BYTES_MIN = 4096;
-/** Timers are not exact, so the source may be so far ahead of its limits. */
+/** Of the time, for all receivers. */
+const SHARE = 1 / 2;
 const BURST_MS: Millis = 2;
 const NO_BYTES = new Uint8Array(0);
 
@@ -76,8 +77,8 @@ interface Lease {
   readonly epoch: number;
   readonly openedAt: Millis;
   until: Millis;
-  /** No progress extends the lease beyond this time. */
-  untilMax: Millis;
+  /** Only those that were progress. */
+  readBytes: number;
   resumptions: number;
   /** The lease ends when the log has grown to so many bytes. */
   logBytesMax: number;
@@ -105,14 +106,19 @@ export class StateSource<T extends Ticket> {
   /** By receiver: the earliest time of its next snapshot. */
   readonly #allowedAt = new Map<MemberNumber, Millis>();
   readonly #reports = new Map<MemberNumber, { readonly status: TransferStatus; readonly at: Millis }>();
-  /** The work so far is within the limits of rate and time from then on. */
-  #paidAt: Millis = Number.NEGATIVE_INFINITY;
+  readonly #budget: Budget;
+  /** A peer that has got a seat needs no turn any more. */
+  readonly #admission = new Admission({
+    readBytes: (peer) => (this.#isMember(peer) ? undefined : this.#leases.get(peer)?.readBytes),
+    revoke: (peer) => this.#revoke(peer),
+  });
   /** The owner adds the size of each record that it appends to the log. */
   logBytes = 0;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
   constructor(ports: SourcePorts<T>) {
     this.#ports = ports;
+    this.#budget = new Budget(ports.loop, SHARE, BURST_MS);
   }
 
   /** A receiver waits for a state. */
@@ -132,7 +138,7 @@ export class StateSource<T extends Ticket> {
     this.#expire(now);
     const lease = this.#leases.get(from);
     const opened = lease?.id === request.id ? lease.opened : undefined;
-    if (request.kind === TARGET_REQUEST) this.#takeRequest(from, request);
+    if (request.kind === TARGET_REQUEST) this.#takeRequest(from, request, now);
     else if (request.kind === RELEASE) this.#release(from, request, now);
     else if (request.kind === PROGRESS) {
       this.#reports.set(from, { status: request.status, at: now });
@@ -156,15 +162,14 @@ export class StateSource<T extends Ticket> {
 
   /** Call it after each flush. The store cannot use the space of replaced entries again while a snapshot is open. */
   flushed(): void {
-    const { machine, mark, send } = this.#ports;
+    const { machine, mark } = this.#ports;
     if (!machine.outgrowsDisk()) return;
     const open = [...this.#leases].filter(([, { opened }]) => opened !== undefined);
     const [oldest] = open.sort(([, left], [, right]) => left.openedAt - right.openedAt);
     if (oldest === undefined) return;
-    const [peer, { claim, id }] = oldest;
+    const [peer, { claim }] = oldest;
     mark("snapshot-expired", { member: peer, commit: claim.last });
-    send(peer, { kind: NO_TARGET, id });
-    this.#end(peer);
+    this.#revoke(peer);
   }
 
   close(): void {
@@ -193,7 +198,7 @@ export class StateSource<T extends Ticket> {
     }
     for (const [peer, lease] of this.#leases) {
       this.#isDue(lease.until, now);
-      if (!hasRequests(lease) || !this.#isDue(this.#paidAt - BURST_MS, now)) continue;
+      if (!hasRequests(lease) || !this.#isDue(this.#budget.dueAt, now)) continue;
       this.#serve(peer, lease, now);
       this.wakeAt = now;
       return;
@@ -220,6 +225,11 @@ export class StateSource<T extends Ticket> {
     }
   }
 
+  #revoke(peer: MemberNumber): void {
+    this.#ports.send(peer, { kind: NO_TARGET, id: this.#leases.get(peer)!.id });
+    this.#end(peer);
+  }
+
   #end(peer: MemberNumber): void {
     this.#leases.get(peer)?.opened?.snapshot.close();
     this.#leases.delete(peer);
@@ -236,7 +246,7 @@ export class StateSource<T extends Ticket> {
     if (!keepsLog) this.#end(peer);
   }
 
-  #takeRequest(peer: MemberNumber, request: FrameOf<typeof TARGET_REQUEST>): void {
+  #takeRequest(peer: MemberNumber, request: FrameOf<typeof TARGET_REQUEST>, now: Millis): void {
     const { ends, history, mayServe, send } = this.#ports;
     const { id, indexMin, resumes } = request;
     const held = this.#leases.get(peer);
@@ -246,7 +256,7 @@ export class StateSource<T extends Ticket> {
       forgetRequests(held.opened);
       // The receiver begins again with the first page, and that must count as progress.
       if (held.resumptions++ < RESUMPTIONS_MAX) held.opened.scan.reached = held.opened.send.reached = FIRST_PLACE;
-      this.#offer(peer, id, held.claim, true);
+      this.#offer(peer, id, held.claim, true, now);
       return;
     }
     this.#end(peer);
@@ -255,12 +265,12 @@ export class StateSource<T extends Ticket> {
   }
 
   /** Returns whether this replica may vouch for the state. If not, it refuses the request. */
-  #offer(peer: MemberNumber, id: number, claim: Claim, isHeld: boolean): boolean {
+  #offer(peer: MemberNumber, id: number, claim: Claim, isHeld: boolean, now: Millis): boolean {
     const { ends, keys, mayServe, send, sign } = this.#ports;
     const isOfEpoch = claim.last > ends.epoch.start;
     const signature = isOfEpoch ? sign(targetStatement(keys, ends.epoch.epoch, claim, id)) : undefined;
-    const hasRoom = isHeld || this.#isMember(peer) || this.#leases.size < SNAPSHOTS_MAX;
-    const isOffered = hasRoom && mayServe(peer) && (signature !== undefined || isEndState(ends, claim));
+    const mayOffer = mayServe(peer) && (signature !== undefined || isEndState(ends, claim));
+    const isOffered = mayOffer && (isHeld || this.#isMember(peer) || this.#admission.admits(peer, now));
     send(
       peer,
       isOffered ? { kind: TARGET, id, claim, isHeld, signature: signature ?? NO_BYTES } : { kind: NO_TARGET, id },
@@ -275,13 +285,13 @@ export class StateSource<T extends Ticket> {
     this.#waiting.delete(peer);
     this.#allowedAt.set(peer, Math.max(earliest, this.#allowedAt.get(peer) ?? earliest) + SNAPSHOT_EVERY_MS);
     const claim = history.stateClaim(history.index === start ? undefined : at);
-    if (!this.#offer(peer, id, claim, false)) return;
+    if (!this.#offer(peer, id, claim, false, now)) return;
     const snapshot = machine.snapshot();
     const cursor = (): Cursor => ({ reader: new SnapshotReader(snapshot), reached: FIRST_PLACE });
     const opened = { snapshot, scan: cursor(), send: cursor(), page: undefined, requests: [], isPageNext: true };
     const limits = {
       until: now + replayMs(0),
-      untilMax: now + UNPAID_MS_MAX,
+      readBytes: 0,
       logBytesMax: this.logBytes + tuning.retainedBytesMax,
     };
     this.#leases.set(peer, { id, claim, epoch, openedAt: now, opened, resumptions: 0, ...limits });
@@ -303,7 +313,7 @@ export class StateSource<T extends Ticket> {
     }
     opened.isPageNext = !scans;
     const rateMs = (1000 * Math.max(REQUEST_BYTES_MIN, charged)) / tuning.snapshotBytesPerSecond;
-    this.#paidAt = Math.max(this.#paidAt, startedAt) + Math.max(rateMs, 2 * (loop.now() - startedAt));
+    this.#budget.charge(startedAt, rateMs);
     this.#leases.delete(peer);
     this.#leases.set(peer, lease);
   }
@@ -333,7 +343,7 @@ export class StateSource<T extends Ticket> {
     cursor.reached = cursor.reader.place;
     // A large state takes long to copy, and the log grows meanwhile.
     lease.logBytesMax += bytes.length;
-    lease.untilMax += bytes.length;
+    lease.readBytes += bytes.length;
     extend(lease, now);
     return bytes;
   }
@@ -350,7 +360,7 @@ const hasRequests = ({ opened }: Lease): boolean =>
   opened !== undefined && (opened.page !== undefined || opened.requests.length > 0);
 
 function extend(lease: Lease, now: Millis): void {
-  lease.until = Math.min(lease.untilMax, now + replayMs(now - lease.openedAt));
+  lease.until = Math.min(lease.openedAt + UNPAID_MS_MAX + lease.readBytes, now + replayMs(now - lease.openedAt));
 }
 
 function forgetRequests(opened: Opened): void {
