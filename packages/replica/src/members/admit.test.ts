@@ -5,6 +5,23 @@ import { type AdmitOptions, admit } from "./admit.ts";
 import { joinWords } from "./signed-words.ts";
 
 const USERS = [["admin"]];
+const OPEN = { publicKey: Uint8Array.of(0xab), expiresAt: 11 };
+
+function optionsOf(invitations: readonly object[], replica: object = {}): AdmitOptions {
+  return {
+    replica: {
+      genesis: { users: USERS },
+      epoch: { members: [] },
+      now: () => 10,
+      status: () => ({ level: {} }),
+      ready: () => ({ ready: true }),
+      read: (_: unknown, answer: (outcome: object) => void) => answer({ kind: "reply" }),
+      ...replica,
+    },
+    roster: () => ({ invitations }),
+    description: { genesis: "genesis", addresses: new Map() },
+  } as unknown as AdmitOptions;
+}
 
 it.each([
   { users: USERS, areMembersSelected: false, tokenKey: undefined, piece: undefined },
@@ -14,11 +31,7 @@ it.each([
   { users: undefined, areMembersSelected: false, tokenKey: undefined, piece: "genesis" },
 ])("a genesis with users goes only to an invited joiner, unless stake selects the members: %j", async (given) => {
   const { areMembersSelected, piece, tokenKey, users } = given;
-  const options = {
-    replica: { genesis: { users }, areMembersSelected, epoch: { members: [] }, status: () => ({ level: {} }) },
-    roster: () => ({ invitations: [{ publicKey: Uint8Array.of(0xab) }] }),
-    description: { genesis: "genesis", addresses: new Map() },
-  } as unknown as AdmitOptions;
+  const options = optionsOf([OPEN], { genesis: { users }, areMembersSelected });
   const answer = await admit(options, { kind: "describe", from: 0, tokenKey });
   expect(answer).toEqual(piece === undefined ? { error: expect.any(String) } : expect.objectContaining({ piece }));
 });
@@ -42,4 +55,23 @@ it("a ready member that has not yet applied an invitation accepts its token", as
   const options = { replica, roster, cluster: { id: "", verify: () => true } } as unknown as AdmitOptions;
   const joiner = { name: "d", address: "d:9001", genesisHash: new Uint8Array(32), privateKey, token: token.privateKey };
   expect(await admit(options, { kind: "join", words: joinWords(joiner) })).toEqual({ reply: "3" });
+});
+
+const DESCRIBE = { kind: "describe", from: 0, tokenKey: "ab" };
+
+it("a member refuses an expired or unknown token finally, but only if it is ready", async () => {
+  const final = { error: expect.stringMatching(/^ERR the token is used, cancelled or expired/) };
+  expect(await admit(optionsOf([{ ...OPEN, expiresAt: 10 }]), DESCRIBE)).toEqual(final);
+  expect(await admit(optionsOf([]), DESCRIBE)).toEqual(final);
+  const unready = optionsOf([], { ready: () => ({ ready: false }) });
+  expect(await admit(unready, DESCRIBE)).toEqual({ error: expect.stringMatching(/^NOQUORUM/) });
+});
+
+it("a member that lacks the invitation reads before it answers", async () => {
+  const invitations: object[] = [];
+  const read = (_: unknown, answer: (outcome: object) => void): void => {
+    invitations.push(OPEN);
+    answer({ kind: "reply" });
+  };
+  expect(await admit(optionsOf(invitations, { read }), DESCRIBE)).toMatchObject({ piece: "genesis" });
 });

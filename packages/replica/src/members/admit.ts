@@ -34,7 +34,7 @@ const request = z.union([
   z.object({ kind: z.literal("join"), words: listOf(z.string().max(256)).length(5) }),
 ]);
 
-const NOT_INVITED = "the token has no open invitation (see quorate member list)";
+const NOT_INVITED = "ERR the token is used, cancelled or expired; ask for a new one";
 const JOIN_WITHIN_MS = 4_000;
 /** Characters of the genesis in one answer. With the data of services, it can be much larger than an answer. */
 const PIECE_LENGTH = 100_000;
@@ -44,13 +44,30 @@ export async function admit(options: AdmitOptions, inquiry: unknown): Promise<un
   const { data } = request.safeParse(inquiry);
   if (data === undefined) return undefined;
   if (data.kind === "join") return await join(options, data.words);
-  return mayRead(options, data.tokenKey) ? describe(options, data.from) : { error: NOT_INVITED };
+  const { from, tokenKey } = data;
+  if (mayRead(options, tokenKey)) return describe(options, from);
+  if (tokenKey !== undefined && !(await catchUp(options))) return unreadyAnswer(options);
+  return mayRead(options, tokenKey) ? describe(options, from) : { error: NOT_INVITED };
+}
+
+/** A refusal is final, but a ready replica can still lack the invitation. Resolves with whether it has all earlier writes now. */
+async function catchUp({ replica }: AdmitOptions): Promise<boolean> {
+  if (!replica.ready().ready) return false;
+  const { kind } = await new Promise<Outcome>((resolve) => replica.read([Buffer.from("MEMBER.LIST")], resolve));
+  return kind === "reply";
+}
+
+function unreadyAnswer({ replica }: AdmitOptions): JoinAnswer {
+  const { ready, why } = replica.ready();
+  if (ready) return { error: refusalText("no-quorum", replica.machineConfig) };
+  return { error: `NOQUORUM ${replica.name} is not ready (${why}); ask another member` };
 }
 
 /** The genesis has the hashes of the first users' secrets. If stake selects the members, a joiner has no invitation. */
 function mayRead({ replica, roster }: AdmitOptions, tokenKey: string | undefined): boolean {
   if (replica.genesis.users === undefined || replica.areMembersSelected) return true;
-  return roster()?.invitations.some(({ publicKey }) => toHex(publicKey) === tokenKey) === true;
+  const open = roster()?.invitations.filter(({ expiresAt }) => expiresAt > replica.now()) ?? [];
+  return open.some(({ publicKey }) => toHex(publicKey) === tokenKey);
 }
 
 function describe({ description, replica }: AdmitOptions, from: number): unknown {
@@ -69,23 +86,19 @@ function describe({ description, replica }: AdmitOptions, from: number): unknown
 async function join(options: AdmitOptions, words: readonly string[], isCurrent = false): Promise<JoinAnswer> {
   const { cluster, replica } = options;
   const roster = options.roster();
-  const { ready, why } = replica.ready();
-  const unready = { error: `NOQUORUM ${replica.name} is not ready (${why}); ask another member` };
-  if (roster === undefined) return unready;
+  const { ready } = replica.ready();
+  if (roster === undefined) return unreadyAnswer(options);
   try {
     const { number } = checkJoin(cluster, roster, replica.now(), words);
     // A repeated request needs no quorum: the quorum may already need the replica that asks.
     if (roster.invitations.every((invitation) => invitation.number !== number)) return { reply: String(number) };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    if (!ready) return unready;
+    if (!ready) return unreadyAnswer(options);
     if (isCurrent) return { error: error.message };
-    // A refusal is final, but a ready replica can still lack the invitation. After a read, it has all earlier writes.
-    const { kind } = await new Promise<Outcome>((resolve) => replica.read([Buffer.from("MEMBER.LIST")], resolve));
-    if (kind !== "reply") return { error: refusalText("no-quorum", replica.machineConfig) };
-    return await join(options, words, true);
+    return (await catchUp(options)) ? await join(options, words, true) : unreadyAnswer(options);
   }
-  if (!ready) return unready;
+  if (!ready) return unreadyAnswer(options);
   const command = ["MEMBER.JOIN", ...words].map((word) => Buffer.from(word));
   return await new Promise((resolve) =>
     replica.submit({ words: command, user: "", notAfter: replica.now() + JOIN_WITHIN_MS }, (outcome) => {

@@ -149,23 +149,17 @@ async function writeEnds(joiner: Joiner): Promise<void> {
 }
 
 async function sendJoin(joiner: Joiner, address: string): Promise<void> {
-  const { directory, privateKey, token } = joiner;
+  const { privateKey, token } = joiner;
   const words = joinWords({ ...token, address, privateKey, token: keyOfSeed(token.seed) });
-  const answer = await askMembers(joiner, async (asked) => {
+  await askMembers(joiner, async (asked) => {
     const answer = await requestJoin(asked, words);
-    if ("error" in answer && !/^(ERR|NOPERM) /.test(answer.error)) throw new InquiryError(answer.error);
-    return answer;
+    if ("error" in answer) throw new InquiryError(answer.error);
   });
-  if (!("error" in answer)) return;
-  throw new RemoteError(
-    "not-allowed",
-    `the cluster refused the token: ${answer.error.replace(/^\w+ /, "")}; see quorate member list, and delete ${directory} before you use a new token`,
-  );
 }
 
-/** Asks the members of the token in turn until one answers. */
+/** Asks the members of the token in turn until one answers. `ERR` and `NOPERM` are final. */
 async function askMembers<Answer>(
-  { log, privateKey, token }: Joiner,
+  { directory, log, privateKey, token }: Joiner,
   ask: (options: JoinOptions) => Promise<Answer>,
 ): Promise<Answer> {
   const end = performance.now() + ASK_FOR_MS;
@@ -176,6 +170,12 @@ async function askMembers<Answer>(
         return await ask({ address, genesisHash: token.genesisHash, privateKey });
       } catch (error) {
         if (!(error instanceof InquiryError)) throw error;
+        const [, why] = /^(?:ERR|NOPERM) (.*)/s.exec(error.message) ?? [];
+        if (why !== undefined)
+          throw new RemoteError(
+            "not-allowed",
+            `the cluster refused the token: ${why}; see quorate member list, and delete ${directory} before you use a new token`,
+          );
         problems.push(error.message);
       }
     }
