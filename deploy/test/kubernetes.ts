@@ -279,7 +279,7 @@ await runSteps(
     },
 
     async "a backup of the third pod starts a new cluster"() {
-      await documented("kubectl exec quorate-2 -- quorate backup /backups/last.backup");
+      await documented("kubectl exec quorate-2 -- quorate backup --stale /backups/last.backup");
       await documented("helm upgrade quorate deploy/helm/quorate --reuse-values --set replicas=0 --wait");
       await documented("kubectl delete pvc -l app.kubernetes.io/name=quorate,app.kubernetes.io/instance=quorate");
       await documented(

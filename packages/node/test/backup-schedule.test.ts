@@ -4,7 +4,7 @@ import { checkBackup, scheduleBackups } from "@quorate/replica";
 import { createMetrics } from "@quorate/replica/open";
 import { SILENT } from "@quorate/server";
 import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { createLocalCluster } from "../src/run/local-cluster.ts";
 import { write } from "./power/requests.ts";
 
@@ -36,4 +36,18 @@ it("a replica makes a backup when the last one is old enough, and keeps the newe
   } finally {
     await cluster.close();
   }
+});
+
+it("the backups of a member with the name .. stay in the folder of its cluster", async () => {
+  const cluster = await createLocalCluster({ replicas: 1 });
+  onTestFinished(() => cluster.close());
+  const [replica, directory] = [cluster.replica(0), temporaryDirectory("backups")];
+  await write(replica, "SET a 1");
+  const name = vi.spyOn(replica, "name", "get").mockReturnValue("..");
+  const tools = { instruments: createMetrics().instruments, log: SILENT };
+  const end = scheduleBackups(replica, { directory, everyHours: 1, keep: 1 }, tools);
+  name.mockRestore();
+  const find = () => readdirSync(directory, { recursive: true, encoding: "utf8" }).find((path) => /backup$/.test(path));
+  await waitUntil(() => find() !== undefined).finally(end);
+  expect(find()).toContain(join(cluster.genesis.clusterId, "%2E%2E", "quorate-"));
 });

@@ -30,6 +30,7 @@ export type { ConnectionExtension, ConnectionHandler, HandlerContext, PendingCom
 export { NameTable } from "./connection/names.ts";
 export { SharedByConnections } from "./connection/shared.ts";
 export { TURN_MS_MAX, WorkQueue } from "./connection/work-queue.ts";
+export { currentBackup } from "./current-backup.ts";
 export { failureOf, splitError } from "./failure.ts";
 export { fetchWith } from "./fetch-with.ts";
 export {

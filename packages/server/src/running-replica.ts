@@ -200,7 +200,10 @@ export interface RunningReplica {
 
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[];
-  /** A consistent copy of the state; undefined while the state is empty, recovers or differs from others, or eight are open. Close it. */
+  /**
+   * A consistent copy of the own state, which may be old: see `currentBackup`. Undefined while the state is empty, recovers or
+   * differs from others, or eight are open. Close it.
+   */
   backup(): OpenBackup | undefined;
 
   status(): StatusReport;

@@ -5,6 +5,7 @@
 import { once } from "node:events";
 import { setImmediate } from "node:timers/promises";
 import { stakeWords } from "@quorate/core";
+import { currentBackup } from "@quorate/server";
 import type { Exchange } from "./exchange.ts";
 import { refuseKeySignIn } from "./guard.ts";
 import { problem } from "./problem.ts";
@@ -82,13 +83,22 @@ export function deleteClient(exchange: Exchange): void {
 export async function getBackup(exchange: Exchange): Promise<void> {
   checkAdministrator(exchange);
   const { isClosing, replica } = exchange.server;
-  const backup = replica.backup();
-  if (backup === undefined)
+  const check = (): void => {
+    if (!exchange.signIn.isValid) throw problem("NOAUTH", "the sign-in has ended; sign in again");
+    checkAdministrator(exchange);
+  };
+  const outcome = await currentBackup(replica, { stale: exchange.queryFlag("stale"), check });
+  if (outcome.kind === "unconfirmed")
+    throw problem(
+      "NOQUORUM",
+      `this replica cannot confirm that it has all writes (${outcome.error.code}); use another one, or accept missing writes with quorate backup --stale`,
+    );
+  if (outcome.kind === "unavailable")
     throw problem(
       "LOADING",
       "this replica has no data, recovers them, differs from other members, or sends too many backups; use another one",
     );
-  const { response } = exchange;
+  const [{ backup }, { response }] = [outcome, exchange];
   try {
     exchange.beginStream("application/octet-stream");
     for (const bytes of backup.bytes) {

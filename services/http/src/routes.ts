@@ -433,7 +433,8 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/backup",
-    summary: "Get a consistent copy of all data. Only for administrators.",
+    summary: "Get a consistent copy of all data, with all acknowledged writes. Only for administrators.",
+    parameters: [{ ...STALE, description: "Copy the local state also without a quorum. It can lack writes." }],
     responses: {
       200: { description: "A file for `quorate restore`.", content: { "application/octet-stream": "bytes" } },
     },

@@ -44,12 +44,13 @@ export function addBackup(program: Command, context: Context): void {
     .option("--url <url>", URL_HELP)
     .option("--user <name>", USER_HELP)
     .option("--token <token>", TOKEN_HELP)
+    .option("--stale", "also copy a replica without a quorum; the copy can lack acknowledged writes")
     .option("--config <file>", "instead, copy the data of the stopped replica with this configuration", text)
     .addHelpText(
       "after",
       `
-The copy is of one moment, and the cluster works on meanwhile. It contains everything, users too: only administrators can
-make one. quorate restore creates a cluster from it.
+The copy is of one moment, and has all writes that were acknowledged before the command. The cluster works on meanwhile.
+It contains everything, users too: only administrators can make one. quorate restore creates a cluster from it.
 
 With --config, the command verifies each state in the data directory, and copies the one with the highest commit.
 Writes of the last seconds before the replica stopped can be missing; quorate recover also reads the block log.
@@ -75,7 +76,8 @@ Examples:
       });
       const description = await viaDraft(file, async (draft) => {
         if (options.config === undefined) {
-          const bytes = await new Remote(options, context.env).download("/v1/backup");
+          const path = options.stale ? "/v1/backup?stale" : "/v1/backup";
+          const bytes = await new Remote(options, context.env).download(path);
           await write(keys === undefined ? bytes : Readable.from(encryptDownload(bytes, keys[0])), draft, context);
         } else keys = await copyStopped(options.config, keys, draft, context);
         // The replica may have used another key than the given ones.

@@ -26,7 +26,11 @@ it("a new cluster starts with the content of a backup, also of one made from the
   expect((await quorate("backup", "verify", file)).stdout.replace(file, "")).toMatch(/^: intact, [1-9]\d* KiB, commit/);
 
   // Two disks are lost; the third is copied.
-  for (const member of [0, 1, 2]) await before.stop(member);
+  for (const member of [0, 1]) await before.stop(member);
+  const survivor = ["backup", `${file}-stale`, "--url", before.httpUrl(2)];
+  await expect(quorate(...survivor)).rejects.toThrow("--stale");
+  expect((await quorate(...survivor, "--stale")).stdout).toContain("intact");
+  await before.stop(2);
   const last = `${file}-2`;
   await quorate("backup", "--config", join(before.directoryOf(2), "quorate.yaml"), last);
 

@@ -106,7 +106,7 @@ function failuresOf(cluster: ProcessCluster, replica: number): readonly string[]
 async function digests(cluster: ProcessCluster): Promise<readonly string[]> {
   const all: string[] = [];
   for (let replica = 0; replica < cluster.size; replica++) {
-    const response = await fetch(`${cluster.httpUrl(replica)}/v1/backup`);
+    const response = await fetch(`${cluster.httpUrl(replica)}/v1/backup?stale`);
     const hash = createHash("sha256");
     let isHead = true;
     let tail = Buffer.alloc(0);

@@ -4,7 +4,7 @@
 import { once } from "node:events";
 import { join, posix } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { type Instruments, type Log, type OpenBackup, type RunningReplica, tryCall } from "@quorate/server";
+import { currentBackup, type Instruments, type Log, type OpenBackup, type RunningReplica } from "@quorate/server";
 import { type BackupPlace, folderPlace, s3Place } from "./backup-places.ts";
 import type { S3Location, S3Options } from "./s3/location.ts";
 
@@ -71,9 +71,11 @@ function placesOf(
   { directory, s3 }: BackupScheduleOptions,
   signal: AbortSignal,
 ): readonly BackupPlace[] {
-  const places = directory === undefined ? [] : [folderPlace(join(directory, clusterId, name), signal)];
+  // The names `.` and `..` would leave the folder. No other name has a percent sign.
+  const member = /^\.\.?$/.test(name) ? name.replaceAll(".", "%2E") : name;
+  const places = directory === undefined ? [] : [folderPlace(join(directory, clusterId, member), signal)];
   if (s3 === undefined) return places;
-  const key = `${posix.join(s3.folder.key, clusterId, name)}/`;
+  const key = `${posix.join(s3.folder.key, clusterId, member)}/`;
   return [...places, s3Place({ bucket: s3.folder.bucket, key }, s3, signal)];
 }
 
@@ -146,9 +148,9 @@ class Schedule {
         this.#dueAt = Date.now();
         continue;
       }
-      const read = await Promise.race([tryCall(replica, ["USER.REVISION"]), this.#aborted]);
-      const backup = read?.kind === "committed" ? replica.backup() : undefined;
-      if (backup !== undefined) return backup;
+      const opening = currentBackup(replica, { check: () => signal.throwIfAborted() });
+      const outcome = await Promise.race([opening, this.#aborted]);
+      if (outcome?.kind === "open") return outcome.backup;
     }
     return undefined;
   }

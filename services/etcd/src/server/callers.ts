@@ -28,6 +28,7 @@ export type Consistency = "linearizable" | "stale";
 export interface Caller {
   /** Empty in a cluster without users. */
   readonly user: string;
+  readonly signIn: SignIn;
   /** The database of its tenant, or 0. */
   readonly tenant: number;
   /** Rejects with a `Status`. */
@@ -117,6 +118,7 @@ export class Callers {
     const signIn = name === undefined ? NO_SIGN_IN : this.#access.signedIn(name, false);
     return {
       user,
+      signIn,
       tenant: this.#access.permissionsOf(user)?.user.tenant ?? 0,
       run: (words, consistency) =>
         signIn.isValid ? this.#run(signIn, words, consistency) : Promise.reject(etcdError("invalidToken")),

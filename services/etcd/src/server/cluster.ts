@@ -1,7 +1,7 @@
 // The Cluster and Maintenance services. The cluster has no leader, and `quorate member` changes its members.
 import { createHash } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
-import { printAddress } from "@quorate/server";
+import { currentBackup, printAddress } from "@quorate/server";
 import { UNBOUNDED } from "../module/key-range.ts";
 import { fieldIn, itemsIn, keyValueIn, numberIn } from "../replies.ts";
 import { bytesOfText, type Int64, numberOf } from "../wire/messages.ts";
@@ -91,14 +91,24 @@ async function hash({ revision: wanted }: { readonly revision: Int64 }, context:
 
 /** Streams a backup of the whole cluster, for `quorate restore`. */
 async function snapshot(_: unknown, context: Context): Promise<object> {
-  const { call, server } = context;
+  const { call, caller, server } = context;
   checkAdministrator(context);
-  const backup = server.replica.backup();
-  if (backup === undefined)
+  const check = (): void => {
+    if (!caller.signIn.isValid) throw etcdError("invalidToken");
+    checkAdministrator(context);
+  };
+  const outcome = await currentBackup(server.replica, { check });
+  if (outcome.kind === "unconfirmed")
+    throw new Status(
+      "UNAVAILABLE",
+      `this replica cannot confirm that it has all writes (${outcome.error.code}); use another one, or accept missing writes with quorate backup --stale`,
+    );
+  if (outcome.kind === "unavailable")
     throw new Status(
       "UNAVAILABLE",
       "this replica has no data that it trusts, or sends too many backups; use another one",
     );
+  const { backup } = outcome;
   const digest = createHash("sha256");
   let [tail, length] = [Buffer.alloc(0), 0];
   try {

@@ -68,6 +68,16 @@ it("a refusal and an unknown outcome have different errors, and a full disk stil
   expect(await put()).toBe("etcdserver: no leader");
 });
 
+it("a replica without a quorum sends no snapshot", async () => {
+  const { client, replica } = await openServer();
+  await client.put("a");
+  replica.refuse("no-quorum");
+  await expect(client.open("Snapshot", {}).next()).rejects.toMatchObject({
+    code: 14,
+    message: expect.stringContaining("--stale"),
+  });
+});
+
 it("the id of a lease keeps all 64 bits", async () => {
   const { client } = await openServer();
   for (const ID of ["9223372036854775807", "-9007199254740993"]) {
