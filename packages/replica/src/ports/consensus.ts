@@ -191,7 +191,8 @@ export class Consensus {
     this.#guard(() => this.#supervisor.start(start));
     // A follower without links plans no turn.
     this.#loop.defer(() => undefined);
-    this.#checking = setInterval(() => this.#check(), CHECK_MS).unref();
+    // An arrow function would keep `start` in memory, and with it all records of the log.
+    this.#checking = setInterval(this.#check.bind(this), CHECK_MS).unref();
     await this.#options.transport.open(this.#linkEvents());
     await begun;
     this.#hooks.started();
