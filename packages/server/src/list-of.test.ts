@@ -6,7 +6,7 @@ import { z } from "zod";
 import { listOf } from "./list-of.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-/** They read the files of the operator, who wants to see all problems at once. */
+/** These modules read configuration files, and must report all problems of a file at once. */
 const OF_OWN_FILES = /^packages\/node\/src\/(config|cli\/recover)\/|\/src\/(index|settings|genesis)\.ts$/;
 const REPORTS_EACH_ITEM = /\.(array|record|partialRecord|looseRecord|catchall|rest)\(|\bz\s*\.(json|map|set)\(/;
 

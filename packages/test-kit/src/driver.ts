@@ -75,7 +75,7 @@ export const moduleOf = (family: CommandFamily): Module => ({ name: family.name,
 /** For tests that reach the limit of steps often. At the default, each time takes seconds. */
 export const FEW_STEPS = { stepsPerCommand: 200_000, stepsPerQuery: 200_000 } as const;
 
-/** With its place in a list. */
+/** The size of a reply that no limit refuses, and of its place in a list. */
 const SHORT_REPLY_BYTES = 1024 + 64;
 
 export interface DriveOptions extends Partial<MachineOptions> {

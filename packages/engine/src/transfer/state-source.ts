@@ -45,7 +45,7 @@ const SCAN_BYTES = 1024 * 1024;
 const SCAN_WEIGHT = 0.25;
 /** Each request counts as at least so many bytes. */
 const REQUEST_BYTES_MIN = 4096;
-/** Of the time, for all receivers. */
+/** The share of its time that a source spends on all receivers together. */
 const SHARE = 1 / 2;
 const BURST_MS: Millis = 2;
 const NO_BYTES = new Uint8Array(0);
@@ -77,7 +77,7 @@ interface Lease {
   readonly epoch: number;
   readonly openedAt: Millis;
   until: Millis;
-  /** Only those that were progress. */
+  /** The bytes that the source has read for the first time. */
   readBytes: number;
   resumptions: number;
   /** The lease ends when the log has grown to so many bytes. */

@@ -52,8 +52,8 @@ export const permitsKey = (subject: Subject, command: TableEntry, key: ByteStrin
   isGranted(subject.authority, command, undefined);
 
 /**
- * A script is none, because another user may have replaced the function that an administrator calls. Neither is stored work, because
- * such a function can store it.
+ * A script never counts as an administrator, because another user may have replaced the function that an administrator calls. Timers
+ * and votes do not count either, because such a function can create them.
  */
 export function isAdministrator(subject: Subject, via: Via): boolean {
   if (via === "script") return subject.users.revision === 0;

@@ -391,7 +391,7 @@ function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Argumen
   }
   if (isEntering) {
     found();
-    // The operators have not approved their stakes. A spare only takes the stake of a member.
+    // The operators have not approved the stakes of these invitations and learners. A spare only takes a member's stake.
     context.members.update({
       invitations: [],
       learners: roster.learners.filter(({ spareAfterMs }) => spareAfterMs > 0),

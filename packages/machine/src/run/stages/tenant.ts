@@ -6,7 +6,7 @@ import { refusal, type Stage } from "../work.ts";
 /** The kind of the scheduled work of a journal. */
 export const JOURNAL = "journal";
 
-/** An author may state any timestamp. It can so advance a tenant the steps of this time, once. */
+/** The author of a block may state any timestamp. A false one gives a tenant at most the steps of this time in advance. */
 const LEAD_MS_MAX = 60_000;
 
 export const tenant: Stage<Runner> = (work, context, next) => {
