@@ -5,7 +5,7 @@ import type { Loop } from "./ports.ts";
 /** The measured time of work can include a pause of the process. */
 const REST_MS_MAX: Millis = 1000;
 
-export class Budget {
+export class TimeBudget {
   readonly #loop: Loop;
   readonly share: number;
   readonly #burstMs: Millis;
@@ -44,7 +44,7 @@ export class BudgetQueue {
   }
 
   /** Whether the budget allows work now. If not, the peer waits. */
-  admits(peer: MemberNumber, budget: Budget, now: Millis): boolean {
+  admits(peer: MemberNumber, budget: TimeBudget, now: Millis): boolean {
     if (now < budget.dueAt) this.#peers.add(peer);
     else this.#peers.delete(peer);
     return now >= budget.dueAt;

@@ -13,7 +13,7 @@ import {
   signedStake,
   Writer,
 } from "@quorate/core";
-import { Budget, BudgetQueue } from "../budget.ts";
+import { BudgetQueue, TimeBudget } from "../budget.ts";
 import type { Loop } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
 import type { Ends } from "./ends.ts";
@@ -115,7 +115,7 @@ interface AttesterPorts {
 export class Attester {
   readonly #ports: AttesterPorts;
   readonly #requests = new Map<MemberNumber, Requests>();
-  readonly #budget: Budget;
+  readonly #budget: TimeBudget;
   readonly #queue = new BudgetQueue();
   wakeAt: Millis = Number.POSITIVE_INFINITY;
   /** A request waits for a commit. */
@@ -123,7 +123,7 @@ export class Attester {
 
   constructor(ports: AttesterPorts) {
     this.#ports = ports;
-    this.#budget = new Budget(ports.loop, ATTEST_SHARE, ATTEST_BURST_MS);
+    this.#budget = new TimeBudget(ports.loop, ATTEST_SHARE, ATTEST_BURST_MS);
   }
 
   requested(from: MemberNumber, question: Question, now: Millis): void {

@@ -6,7 +6,7 @@
 //
 // An honest follower rarely asks for a commit twice. So repeated requests have their own, small budget of time.
 import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
-import { Budget, BudgetQueue } from "../budget.ts";
+import { BudgetQueue, TimeBudget } from "../budget.ts";
 import type { Relay } from "../observers/relay.ts";
 import type { Loop, Ticket } from "../ports.ts";
 import {
@@ -89,8 +89,8 @@ export class Source<T extends Ticket> {
   readonly #allowedAt = new Map<MemberNumber, Millis>();
   /** By follower: the highest commit that any of its streams has reached. */
   readonly #reached = new Map<MemberNumber, CommitIndex>();
-  readonly #new: Budget;
-  readonly #repeated: Budget;
+  readonly #new: TimeBudget;
+  readonly #repeated: TimeBudget;
   readonly #queue = new BudgetQueue();
   wakeAt: Millis = Number.POSITIVE_INFINITY;
   /** A stream waits for a commit. */
@@ -98,8 +98,8 @@ export class Source<T extends Ticket> {
 
   constructor(ports: SourcePorts<T>) {
     this.#ports = ports;
-    this.#new = new Budget(ports.loop, NEW_SHARE, ATTEST_BURST_MS);
-    this.#repeated = new Budget(ports.loop, REPEATED_SHARE, ATTEST_BURST_MS);
+    this.#new = new TimeBudget(ports.loop, NEW_SHARE, ATTEST_BURST_MS);
+    this.#repeated = new TimeBudget(ports.loop, REPEATED_SHARE, ATTEST_BURST_MS);
   }
 
   requested(from: MemberNumber, request: Request, now: Millis): void {

@@ -5,7 +5,7 @@
 // A lease outlives its link, so that a receiver can continue after its own restart. Only progress extends a lease.
 // The source cannot check reported progress, so the bytes that it has read also limit the lease.
 import type { CommitIndex, MemberNumber, Millis } from "@quorate/core";
-import { Budget } from "../budget.ts";
+import { TimeBudget } from "../budget.ts";
 import type { CollectorPorts } from "../epochs/attestations.ts";
 import {
   CHUNK_REQUEST,
@@ -106,7 +106,7 @@ export class StateSource<T extends Ticket> {
   /** By receiver: the earliest time of its next snapshot. */
   readonly #allowedAt = new Map<MemberNumber, Millis>();
   readonly #reports = new Map<MemberNumber, { readonly status: TransferStatus; readonly at: Millis }>();
-  readonly #budget: Budget;
+  readonly #budget: TimeBudget;
   /** A peer that has got a seat needs no turn any more. */
   readonly #admission = new Admission({
     readBytes: (peer) => (this.#isMember(peer) ? undefined : this.#leases.get(peer)?.readBytes),
@@ -118,7 +118,7 @@ export class StateSource<T extends Ticket> {
 
   constructor(ports: SourcePorts<T>) {
     this.#ports = ports;
-    this.#budget = new Budget(ports.loop, SHARE, BURST_MS);
+    this.#budget = new TimeBudget(ports.loop, SHARE, BURST_MS);
   }
 
   /** A receiver waits for a state. */
