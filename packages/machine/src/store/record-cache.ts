@@ -2,6 +2,8 @@
 // have a cache of their own.
 //
 // Large records have their own limit. It is the size that a commit may read, so that a command reads each of them only once.
+//
+// The keys of missing records have a small limit. Most of them belong to deleted records, and nobody reads those again.
 import type { ByteString } from "../base/byte-string.ts";
 import type { Range } from "../base/byte-tree.ts";
 import { allowGlobals, isGuarded } from "../base/forbidden-globals.ts";
@@ -10,13 +12,18 @@ import type { Entry, StoreReader } from "./store.ts";
 
 /** Memory of a cached record besides its bytes, roughly. */
 const OVERHEAD_BYTES = 100;
+/** The share of the cache for the keys of missing records. In a replica, it has room for the keys of one flush. */
+const MISSING_SHARE = 0.1;
 
 export class RecordCache implements StoreReader {
   readonly #store: StoreReader;
   readonly #bytesMax: number;
-  #young = new Map<ByteString, ByteString | undefined>();
-  #old = new Map<ByteString, ByteString | undefined>();
+  readonly #missingBytesMax: number;
+  #young = new Map<ByteString, ByteString>();
+  #old = new Map<ByteString, ByteString>();
   #youngBytes = 0;
+  readonly #missing = new Set<ByteString>();
+  #missingBytes = 0;
   /** Oldest first. */
   readonly #large = new Map<ByteString, ByteString>();
   #largeBytesLeft: number;
@@ -24,14 +31,13 @@ export class RecordCache implements StoreReader {
   constructor(store: StoreReader, bytesMax: number, largeBytesMax: number) {
     this.#largeBytesLeft = largeBytesMax;
     this.#store = store;
-    this.#bytesMax = bytesMax;
+    this.#missingBytesMax = MISSING_SHARE * bytesMax;
+    this.#bytesMax = bytesMax - this.#missingBytesMax;
   }
 
   get(key: ByteString): ByteString | undefined {
-    let record = this.#young.get(key);
-    if (record !== undefined || this.#young.has(key)) return record;
-    record = this.#large.get(key);
-    if (record !== undefined) return record;
+    let record = this.#young.get(key) ?? this.#large.get(key);
+    if (record !== undefined || this.#missing.has(key)) return record;
     record = this.#load(key);
     if (key[0] !== HEADER) this.add(key, record);
     return record;
@@ -39,12 +45,11 @@ export class RecordCache implements StoreReader {
 
   /** As `get`, but does not keep the record. */
   peek(key: ByteString): ByteString | undefined {
-    return this.#young.has(key) ? this.#young.get(key) : (this.#large.get(key) ?? this.#load(key));
+    return this.#young.get(key) ?? this.#large.get(key) ?? (this.#missing.has(key) ? undefined : this.#load(key));
   }
 
   #load(key: ByteString): ByteString | undefined {
-    if (this.#old.has(key)) return this.#old.get(key);
-    return isGuarded() ? allowGlobals(() => this.#store.get(key)) : this.#store.get(key);
+    return this.#old.get(key) ?? (isGuarded() ? allowGlobals(() => this.#store.get(key)) : this.#store.get(key));
   }
 
   range(range: Range): Entry[] {
@@ -54,13 +59,23 @@ export class RecordCache implements StoreReader {
   /** Adds a record that the store has, or will have before the next read of it. */
   add(key: ByteString, record: ByteString | undefined): void {
     this.#dropLarge(key);
-    if (record !== undefined && record.length > SMALL_RECORD_BYTES) this.#addLarge(key, record);
+    if (this.#missing.delete(key)) this.#missingBytes -= key.length + OVERHEAD_BYTES;
+    if (record === undefined) this.#addMissing(key);
+    else if (record.length > SMALL_RECORD_BYTES) this.#addLarge(key, record);
     else this.#addSmall(key, record);
   }
 
+  #addMissing(key: ByteString): void {
+    this.#dropSmall(key);
+    this.#missing.add(key);
+    this.#missingBytes += key.length + OVERHEAD_BYTES;
+    if (this.#missingBytes <= this.#missingBytesMax) return;
+    this.#missing.clear();
+    this.#missingBytes = 0;
+  }
+
   #addLarge(key: ByteString, record: ByteString): void {
-    this.#young.delete(key);
-    this.#old.delete(key);
+    this.#dropSmall(key);
     this.#large.set(key, record);
     this.#largeBytesLeft -= record.length;
     if (this.#largeBytesLeft >= 0) return;
@@ -77,12 +92,17 @@ export class RecordCache implements StoreReader {
     this.#largeBytesLeft += record.length;
   }
 
-  #addSmall(key: ByteString, record: ByteString | undefined): void {
+  #addSmall(key: ByteString, record: ByteString): void {
     this.#young.set(key, record);
-    this.#youngBytes += key.length + (record?.length ?? 0) + OVERHEAD_BYTES;
+    this.#youngBytes += key.length + record.length + OVERHEAD_BYTES;
     if (2 * this.#youngBytes < this.#bytesMax) return;
     this.#old = this.#young;
     this.#young = new Map();
     this.#youngBytes = 0;
+  }
+
+  #dropSmall(key: ByteString): void {
+    this.#young.delete(key);
+    this.#old.delete(key);
   }
 }

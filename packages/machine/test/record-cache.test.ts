@@ -1,0 +1,70 @@
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { SMALL_RECORD_BYTES } from "../src/base/layout.ts";
+import { MemoryStore } from "../src/store/memory-store.ts";
+import { RecordCache } from "../src/store/record-cache.ts";
+
+/** A cache, and a store that counts its reads. */
+function openCache(bytesMax: number) {
+  const store = new MemoryStore();
+  let reads = 0;
+  const get = (key: string): string | undefined => {
+    reads++;
+    return store.get(key);
+  };
+  const cache = new RecordCache({ get, range: (range) => store.range(range) }, bytesMax, 3 * SMALL_RECORD_BYTES);
+  return {
+    cache,
+    store,
+    write(key: string, record: string | undefined): void {
+      cache.add(key, record);
+      store.commit(store.index + 1, [[key, record]]);
+    },
+    isCached(key: string): boolean {
+      const before = reads;
+      cache.peek(key);
+      return reads === before;
+    },
+  };
+}
+
+const keysOf = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => prefix + at);
+
+it("a cache of any size returns the records of the store", () => {
+  const step = fc.record({
+    action: fc.constantFrom("get", "peek", "write", "write"),
+    key: fc.constantFrom(...keysOf("u", 6)),
+    length: fc.constantFrom(undefined, 0, 10, 900, SMALL_RECORD_BYTES + 1),
+  });
+  const steps = fc.array(step, { minLength: 30, maxLength: 100 });
+  fc.assert(
+    fc.property(fc.constantFrom(1, 1500, 3000, 1e6), steps, (bytesMax, steps) => {
+      const { cache, store, write } = openCache(bytesMax);
+      for (const [at, { action, key, length }] of steps.entries()) {
+        if (action === "write") write(key, length === undefined ? undefined : String(at % 10).repeat(length));
+        else expect(cache[action](key)).toBe(store.get(key));
+      }
+    }),
+  );
+});
+
+it("a cache reads a missing record only once", () => {
+  const { cache, isCached } = openCache(100_000);
+  cache.get("u");
+  expect(isCached("u")).toBe(true);
+});
+
+it("the keys of deleted records take at most a tenth of a cache", () => {
+  const { isCached, write } = openCache(1_000_000);
+  const keys = keysOf("u", 4000);
+  for (const key of keys) write(key, "record");
+  for (const key of keys) write(key, undefined);
+  expect(keys.filter(isCached).length).toBeLessThan(1000);
+});
+
+it("reads of missing records do not push other records out of a cache", () => {
+  const { cache, isCached, write } = openCache(100_000);
+  write("u", "record");
+  for (const key of keysOf("o", 10_000)) cache.get(key);
+  expect(isCached("u")).toBe(true);
+});
