@@ -13,6 +13,8 @@ import { ID_BYTES, NODE_BYTES, TreeNode } from "./tree-node.ts";
 export const HEAD_ID = 0;
 /** These take 20 MiB, and lead to about a GiB of leaves. */
 const INNER_NODES_MAX = 4096;
+/** The reader does not look for replaced nodes among fewer. */
+const PRUNED_NODES_MIN = 64;
 
 /** The declarations of `lmdb` lack the options. */
 interface FastContent {
@@ -42,6 +44,7 @@ export class TreeReader implements StoreReader {
   readonly #cipher: Cipher;
   readonly #options: { readonly transaction: Transaction } | undefined;
   readonly #inner = new Map<number, TreeNode>();
+  #pruneAt = PRUNED_NODES_MIN;
   readonly #room = Buffer.allocUnsafeSlow(NODE_BYTES);
   readonly #inRoom: Allocate = (length) =>
     length > NODE_BYTES ? Buffer.allocUnsafe(length) : this.#room.subarray(0, length);
@@ -73,7 +76,7 @@ export class TreeReader implements StoreReader {
     if (known !== undefined) return known;
     const bytes = this.#decrypt(id, this.#message(id), this.#inRoom);
     if (bytes[0] === 0) return new TreeNode(bytes);
-    if (this.#inner.size === INNER_NODES_MAX) this.#inner.clear();
+    if (this.#inner.size >= this.#pruneAt) this.#prune();
     // A buffer of the pool would keep its neighbours in memory.
     const node = new TreeNode(Buffer.alloc(bytes.length, bytes));
     this.#inner.set(id, node);
@@ -111,6 +114,14 @@ export class TreeReader implements StoreReader {
     const { root } = this.head;
     if (root !== HEAD_ID) visit(this.node(root));
     return found;
+  }
+
+  /** Drops the nodes that flushes have replaced. Each flush replaces some, so they would fill the cache of even a small tree. */
+  #prune(): void {
+    for (const id of this.#inner.keys()) if (this.#message(id) === undefined) this.#inner.delete(id);
+    // Otherwise the next nodes would cause another search.
+    if (this.#inner.size > (3 * INNER_NODES_MAX) / 4) this.#inner.clear();
+    this.#pruneAt = Math.min(INNER_NODES_MAX, Math.max(PRUNED_NODES_MIN, 2 * this.#inner.size));
   }
 
   #value(leaf: TreeNode, entry: number): ByteString {
