@@ -1,11 +1,17 @@
 // Node.js loads this file into each replica of a soak. The metric of the heap includes garbage, which would hide a slow leak.
 import { memoryUsage } from "node:process";
+import { getHeapCodeStatistics, writeHeapSnapshot } from "node:v8";
 
-process.on("message", ({ kind }) => {
-  if (kind !== "heap") return;
+process.on("message", ({ kind, path }) => {
+  if (kind === "heap") process.send({ kind, ...measure() }, () => {});
+  else if (kind === "heap-snapshot") process.send({ kind, path: writeHeapSnapshot(path) }, () => {});
+});
+
+function measure() {
   // The second collection waits until the buffers of the first one are freed.
   globalThis.gc();
   globalThis.gc({ type: "minor" });
   const { arrayBuffers, heapUsed } = memoryUsage();
-  process.send({ kind, bytes: heapUsed + arrayBuffers }, () => {});
-});
+  const code = getHeapCodeStatistics();
+  return { bytes: heapUsed + arrayBuffers, codeBytes: code.code_and_metadata_size + code.bytecode_and_metadata_size };
+}

@@ -62,6 +62,7 @@ export function drawPage(title: string, summary: readonly string[], journal: Jou
     `<pre>${escaped([...problems, ...summary])}</pre>`,
     "<h2>Heap and disk</h2><p>r1 is never replaced, and keeps its process after the first minutes.</p>",
     chart("Heap and buffers after a garbage collection, MiB", ...members("heap")),
+    chart("Compiled code in that heap, MiB", ...members("code")),
     chart("Disk: the log, MiB", ...members("log")),
     chart("Disk: the state and the other files, MiB", ...members("state")),
     chart("Kept data, MiB", size("backup", new RegExp(KEPT))),

@@ -1,5 +1,6 @@
 // The cluster of a soak, and its administrator. A replica that ends without a fault aborts the run.
 import type { ChildProcess } from "node:child_process";
+import { on } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Client, cmd, type Value } from "@quorate/client";
@@ -20,6 +21,13 @@ export interface Endpoint {
   readonly httpUrl: string;
   readonly etcdUrl: string;
   readonly genesisFile: string;
+}
+
+/** What heap-probe.mjs sends. The compiled code is part of the heap. */
+interface HeapMessage {
+  readonly kind: string;
+  readonly bytes: number;
+  readonly codeBytes: number;
 }
 
 /** A leak shows only in a process that lives long. So this replica keeps its seat, its disk and, after the first minutes, its process. */
@@ -171,11 +179,19 @@ export class Replicas {
     for (const index of this.cluster.serving) this.cluster.process(index).send({ kind: "heap" }, () => {});
   }
 
+  /** Resolves when the replica has written the file. */
+  async writeHeapSnapshot(index: number, path: string): Promise<void> {
+    const child = this.cluster.process(index);
+    child.send({ kind: "heap-snapshot", path }, () => {});
+    for await (const [{ kind }] of on(child, "message")) if (kind === "heap-snapshot") return;
+  }
+
   #watch(index: number): void {
     const child = this.cluster.process(index);
-    child.on("message", ({ bytes, kind }: { readonly kind: string; readonly bytes: number }) => {
+    child.on("message", ({ bytes, codeBytes, kind }: HeapMessage) => {
       if (kind !== "heap" || this.#mayEnd.has(child)) return;
       this.#journal.measure(`heap of ${nameOf(index)}`, bytes);
+      this.#journal.measure(`code of ${nameOf(index)}`, codeBytes);
       try {
         const [all, log] = [this.cluster.diskBytes(index), this.cluster.diskBytes(index, "log-")];
         this.#journal.measure(`log of ${nameOf(index)}`, log);
