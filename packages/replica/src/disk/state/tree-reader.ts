@@ -13,8 +13,9 @@ import { ID_BYTES, NODE_BYTES, TreeNode } from "./tree-node.ts";
 export const HEAD_ID = 0;
 /** These take 20 MiB, and lead to about a GiB of leaves. */
 const INNER_NODES_MAX = 4096;
-/** The reader does not look for replaced nodes among fewer. */
+/** The reader looks for replaced nodes only in a cache of this size. In a larger one, the search could wait long for the disk. */
 const PRUNED_NODES_MIN = 64;
+const PRUNED_NODES_MAX = 512;
 
 /** The declarations of `lmdb` lack the options. */
 interface FastContent {
@@ -118,10 +119,10 @@ export class TreeReader implements StoreReader {
 
   /** Drops the nodes that flushes have replaced. Each flush replaces some, so they would fill the cache of even a small tree. */
   #prune(): void {
+    if (this.#inner.size > PRUNED_NODES_MAX) this.#inner.clear();
     for (const id of this.#inner.keys()) if (this.#message(id) === undefined) this.#inner.delete(id);
-    // Otherwise the next nodes would cause another search.
-    if (this.#inner.size > (3 * INNER_NODES_MAX) / 4) this.#inner.clear();
-    this.#pruneAt = Math.min(INNER_NODES_MAX, Math.max(PRUNED_NODES_MIN, 2 * this.#inner.size));
+    const next = Math.max(PRUNED_NODES_MIN, 2 * this.#inner.size);
+    this.#pruneAt = next <= PRUNED_NODES_MAX ? next : INNER_NODES_MAX;
   }
 
   #value(leaf: TreeNode, entry: number): ByteString {
