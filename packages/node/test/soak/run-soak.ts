@@ -53,8 +53,10 @@ export async function runSoak(options: SoakOptions): Promise<readonly string[]> 
     const growth = growthOf(journal.sizes, minutes, mode);
     for (const { isTooLarge, text } of growth) if (isTooLarge) journal.problem(`too much growth: ${text}`);
     summary.push(...(growth.length > 0 ? growth.map(({ text }) => text) : ["the run is too short to check growth"]));
-    if (growth.some(({ isTooLarge }) => isTooLarge))
-      await inTime("the snapshot of the heap", replicas.writeHeapSnapshot(LASTING, join(folder, "r1.heapsnapshot")));
+    if (growth.some(({ isTooLarge }) => isTooLarge)) {
+      const written = replicas.writeHeapSnapshot(LASTING, join(folder, "r1.heapsnapshot"));
+      await inTime("the snapshot of the heap", Promise.race([written, journal.aborted]));
+    }
   } catch (error) {
     journal.problem(error instanceof Error ? (error.stack ?? error.message) : String(error));
   }
