@@ -62,6 +62,8 @@ export class RequestParser {
   /** The received part of a long word and its line end. */
   #long: Uint8Array | undefined;
   #longFilled = 0;
+  /** The client has sent a line or an empty array. No limit counts their unused bytes, which views would keep in memory. */
+  #copiesWords = false;
 
   constructor(limits: RequestLimits) {
     this.#limits = limits;
@@ -79,7 +81,7 @@ export class RequestParser {
     if (this.error !== undefined) return;
     const rest = this.#long === undefined ? piece : piece.subarray(this.#fill(piece));
     const kept = this.#bytes.length - this.#at;
-    this.#bytes = kept === 0 ? rest : Buffer.concat([this.#bytes.subarray(this.#at), rest]);
+    this.#bytes = kept === 0 ? rest : concatenated([this.#bytes.subarray(this.#at), rest]);
     this.#at = 0;
   }
 
@@ -87,6 +89,7 @@ export class RequestParser {
   next(): Uint8Array[] | undefined {
     while (this.error === undefined) {
       if (this.#left === 0 && !this.#begin()) return undefined;
+      this.#copiesWords ||= this.#left === 0;
       while (this.#left > 0) {
         const word = this.#word();
         if (word === undefined) return undefined;
@@ -96,7 +99,7 @@ export class RequestParser {
       const words = this.#words;
       if (words.length > 0) {
         this.#words = [];
-        return words;
+        return this.#copiesWords ? copiesOf(words) : words;
       }
     }
     return undefined;
@@ -225,6 +228,23 @@ export class RequestParser {
     this.#long = undefined;
     return false;
   }
+}
+
+/** Unlike `Buffer.concat`, this uses no pool, which a short word would keep in memory. */
+function concatenated(parts: readonly Uint8Array[]): Uint8Array {
+  const whole = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const part of parts) {
+    whole.set(part, at);
+    at += part.length;
+  }
+  return whole;
+}
+
+function copiesOf(words: readonly Uint8Array[]): Uint8Array[] {
+  const whole = concatenated(words);
+  let at = 0;
+  return words.map(({ length }) => whole.subarray(at, (at += length)));
 }
 
 const BLANKS: ReadonlySet<number> = new Set([0x20, 0x09, 0x0a, 0x0b, 0x0c, 0x0d]);

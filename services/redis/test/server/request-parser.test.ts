@@ -30,6 +30,16 @@ const request = fc.array(fc.oneof({ weight: 9, arbitrary: bytes(12) }, bytes(40_
 const plainWord = fc.stringMatching(/^[!#-&(-~]{1,9}$/).filter((word) => !word.startsWith("*"));
 
 describe("RequestParser", () => {
+  it.each([
+    ["a line", `GET k\0${"x".repeat(60_000)}\n`],
+    ["blank lines", `${"\r\n".repeat(30_000)}${encode(["GET", "k"])}`],
+    ["empty arrays", `${"*0\r\n".repeat(15_000)}${encode(["GET", "k"])}`],
+  ])("returns words that do not keep the unused bytes of %s in memory", (_, padded) => {
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
+    parser.push(Buffer.from(padded, "latin1"));
+    expect(parser.next()!.map(({ buffer }) => text(new Uint8Array(buffer)))).toEqual(["GETk", "GETk"]);
+  });
+
   it("returns the same requests however the bytes are split", () => {
     fc.assert(
       fc.property(fc.array(request, { maxLength: 5 }), fc.array(fc.nat(), { maxLength: 12 }), (requests, places) => {
