@@ -30,8 +30,9 @@ const NOWHERE: Site = { line: 0 };
 const VALUES_MAX = 8100;
 /** The steps of a call's tokens cover fewer arguments than this. */
 const FREE_ARGUMENTS = 16;
-/** A table or a function, without its entries. */
-export const OBJECT_BYTES = 128;
+/** A table, with the room that V8 reserves at its first entry. */
+export const TABLE_BYTES = 256;
+const FUNCTION_BYTES = 128;
 /** The captured locals of a block, and each of them. */
 const CAPTURES_BYTES = 32;
 const CAPTURED_BYTES = 16;
@@ -130,7 +131,7 @@ export class Runtime {
 
   /** Counts a new function of the script, and returns it. */
   readonly made = (created: LuaFunction): LuaFunction => {
-    this.allocate(OBJECT_BYTES);
+    this.allocate(FUNCTION_BYTES);
     return created;
   };
 
@@ -305,7 +306,7 @@ export class Runtime {
   /** A new table from a constructor: pairs of keys and values, then the values without keys. */
   readonly table = (pairs: readonly LuaValue[], list: readonly LuaValue[], site: Site): LuaTable => {
     const table = new LuaTable();
-    this.allocate(OBJECT_BYTES + ELEMENT_BYTES * list.length);
+    this.allocate(TABLE_BYTES + ELEMENT_BYTES * list.length);
     // From the end, so that a list with gaps keeps its length.
     let length = list.length;
     while (length > 0 && list[length - 1] === undefined) length--;

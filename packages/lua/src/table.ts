@@ -7,7 +7,7 @@ import type { LuaValue } from "./value.ts";
 /** Memory of an element of the array. */
 export const ELEMENT_BYTES = 16;
 /** Memory of a key and its value in the map. */
-const ENTRY_BYTES = 64;
+export const ENTRY_BYTES = 64;
 
 export type Entry = readonly [key: LuaValue, value: LuaValue];
 
@@ -58,6 +58,7 @@ export class LuaTable {
         return ELEMENT_BYTES;
       }
     }
+    if (value === undefined && this.#map === undefined) return 0;
     const map = (this.#map ??= new Map());
     const slot = this.#slotOf(key, value !== undefined);
     const before = map.get(slot) ?? undefined;

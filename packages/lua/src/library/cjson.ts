@@ -1,7 +1,7 @@
 // The `cjson` library.
-import { CODED_STEPS, OBJECT_BYTES, type Runtime } from "../runtime.ts";
+import { CODED_STEPS, type Runtime, TABLE_BYTES } from "../runtime.ts";
 import { NESTED_VALUE_BYTES } from "../stack.ts";
-import { LuaTable } from "../table.ts";
+import { ELEMENT_BYTES, LuaTable } from "../table.ts";
 import { type LuaValue, typeName, Userdata } from "../value.ts";
 import { library, replaceEach } from "./arguments.ts";
 
@@ -222,7 +222,7 @@ class Decoder {
 
   #object(depth: number): LuaTable {
     const table = new LuaTable();
-    this.#runtime.allocate(OBJECT_BYTES);
+    this.#runtime.allocate(TABLE_BYTES);
     this.#at++;
     this.#skip();
     if (this.#accept("}")) return table;
@@ -241,7 +241,7 @@ class Decoder {
 
   #array(depth: number): LuaTable {
     const table = new LuaTable();
-    this.#runtime.allocate(OBJECT_BYTES);
+    this.#runtime.allocate(TABLE_BYTES);
     this.#at++;
     this.#skip();
     if (this.#accept("]")) return table;
@@ -273,7 +273,8 @@ class Decoder {
   }
 
   #escape(): string {
-    this.#runtime.work(2);
+    // Each escape adds two parts to its string.
+    this.#runtime.allocate(2 * ELEMENT_BYTES);
     const char = this.#text[this.#at + 1] ?? "";
     this.#at += 2;
     if (char !== "u") {

@@ -1,7 +1,7 @@
 // The `cmsgpack` and `struct` libraries: Lua values as binary strings and back.
-import { CODED_STEPS, OBJECT_BYTES, type Runtime } from "../runtime.ts";
+import { CODED_STEPS, type Runtime, TABLE_BYTES } from "../runtime.ts";
 import { NESTED_VALUE_BYTES } from "../stack.ts";
-import { LuaTable } from "../table.ts";
+import { ENTRY_BYTES, LuaTable } from "../table.ts";
 import type { LuaResult, LuaValue } from "../value.ts";
 import { type Arguments, library } from "./arguments.ts";
 
@@ -119,9 +119,10 @@ function packNumber(value: number): string {
 
 function packTable(runtime: Runtime, table: LuaTable, nesting: number): string {
   const entries: (readonly [LuaValue, LuaValue])[] = [];
-  for (let entry = table.next(undefined, runtime.tick); entry; entry = table.next(entry[0], runtime.tick))
+  for (let entry = table.next(undefined, runtime.tick); entry; entry = table.next(entry[0], runtime.tick)) {
+    runtime.allocate(ENTRY_BYTES);
     entries.push(entry);
-  runtime.work(entries.length);
+  }
   const isArray = entries.length === table.length;
   const parts = entries.map(([key, value]) => {
     const packed = pack(runtime, value, nesting + 1);
@@ -218,14 +219,14 @@ class MessageReader {
 
   #array(length: number, depth: number): LuaTable {
     const table = new LuaTable();
-    this.#runtime.allocate(OBJECT_BYTES);
+    this.#runtime.allocate(TABLE_BYTES);
     for (let at = 1; at <= length; at++) this.#runtime.rawSet(table, at, this.read(depth + 1));
     return table;
   }
 
   #map(length: number, depth: number): LuaTable {
     const table = new LuaTable();
-    this.#runtime.allocate(OBJECT_BYTES);
+    this.#runtime.allocate(TABLE_BYTES);
     for (let at = 0; at < length; at++) {
       const key = this.read(depth + 1);
       this.#runtime.rawSet(table, key, this.read(depth + 1));

@@ -1,6 +1,6 @@
 // The `table` library.
 import type { Runtime } from "../runtime.ts";
-import type { LuaTable } from "../table.ts";
+import { ELEMENT_BYTES, type LuaTable } from "../table.ts";
 import { isTrue, type LuaValue, one, typeName } from "../value.ts";
 import { library } from "./arguments.ts";
 
@@ -77,8 +77,11 @@ export function createTable(runtime: Runtime): LuaTable {
         runtime.tick();
         return before === undefined ? runtime.lt(a, b, runtime.site) : isTrue(one(runtime.callback(before, [a, b])));
       };
-      for (const [at, value] of mergeSort(runtime.copied(table.array), isLess).entries())
-        runtime.rawSet(table, at + 1, value);
+      // The copies count until the end, because the comparison can sort again.
+      const copiedBytes = ELEMENT_BYTES * table.length;
+      runtime.allocate(copiedBytes);
+      for (const [at, value] of mergeSort(table.array, isLess).entries()) runtime.rawSet(table, at + 1, value);
+      runtime.memory += copiedBytes;
       return [];
     },
   });
