@@ -24,9 +24,9 @@ export function typeOf(value: Json): string {
 
 const DEPTH_MAX = 128;
 const GRAMMAR: Grammar = { error: errors.jsonSyntax, bytesMax: Number.POSITIVE_INFINITY, depthMax: DEPTH_MAX };
-/** These steps also limit the memory of a document: an empty object takes 250 bytes. */
+/** These steps also limit the memory of a document: an empty object takes 250 bytes, and a short array 180. */
 const OBJECT_STEPS = 10;
-const ARRAY_STEPS = 3;
+const ARRAY_STEPS = 7;
 
 export function parseJson(text: ByteString, steps: Steps): Json {
   stepBytes(steps, text.length);

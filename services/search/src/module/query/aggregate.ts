@@ -265,7 +265,8 @@ class Aggregation {
     for (const name of names) {
       const value = valueIn(row, name);
       const items = isList(value) ? value : [value];
-      size += 1 + sizeOf(value) / Math.max(1, items.length);
+      if (items.length === 0) return [];
+      size += 1 + sizeOf(value) / items.length;
       this.#view.steps.step(Math.ceil(keys.length * items.length * size));
       keys = keys.flatMap((key) => items.map((item) => [...key, item]));
     }
