@@ -64,7 +64,7 @@ function limits(): readonly string[] {
         "`ERR … exceeds the limit of … steps`; the command is undone",
       ],
       [
-        "records that a command writes, and small ones that it reads",
+        "records that a command writes, and the keys, small records and collections that it reads, together with the memory of its script",
         size(machine.recordBytesPerCommand),
         "`ERR … exceeds the limit of … bytes of records in memory`",
       ],

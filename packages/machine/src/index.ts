@@ -53,6 +53,7 @@ export {
   byteString,
   bytesOf,
   compareByteStrings,
+  copyOf,
   joined,
   textOf,
   utf8,

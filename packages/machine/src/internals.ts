@@ -8,5 +8,6 @@ export { Levels } from "./cluster/levels.ts";
 export { UsedSignatures } from "./features/replies/signatures.ts";
 export { ENTRIES_MAX } from "./keys/tree-node.ts";
 export { openParts } from "./run/parts.ts";
+export { Runner } from "./run/runner.ts";
 export { Digests } from "./store/digests.ts";
 export { isFullPage } from "./store/store.ts";

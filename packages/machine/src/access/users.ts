@@ -5,7 +5,7 @@
 // them can sign in and administer users.
 
 import { ByteMap } from "../base/byte-map.ts";
-import { type ByteString, utf8 } from "../base/byte-string.ts";
+import { type ByteString, copyOf, utf8 } from "../base/byte-string.ts";
 import { endOf } from "../base/layout.ts";
 import { packList, Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
@@ -113,9 +113,9 @@ export class Users {
     const record = this.#batch.peek(key);
     if (record === undefined) return undefined;
     if (known?.record === record) return known;
-    const user = unpackUser(name, record);
+    const user = unpackUser(copyOf(name), record);
     const decoded = { key, record, user, permissions: new Permissions(user) };
-    this.#decoded.set(name, decoded);
+    this.#decoded.set(user.name, decoded);
     return decoded;
   }
 

@@ -9,7 +9,7 @@ import { OverBudget } from "../base/command-error.ts";
 import { DEFAULT_CONFIG, type MachineConfig } from "../base/config.ts";
 import { errors } from "../base/errors.ts";
 import { allowGlobals } from "../base/forbidden-globals.ts";
-import type { ErrorReply } from "../base/reply.ts";
+import { type ErrorReply, VALUE_BYTES } from "../base/reply.ts";
 import { POSTPONED } from "./postponed.ts";
 
 /**
@@ -139,6 +139,7 @@ class Meter {
   loaded: Set<unknown> | undefined = undefined;
   /** Unpacked values that make no whole step yet. */
   unpaidValues = 0;
+  builtBytes = 0;
   passive: Passive | undefined = undefined;
   /** Of an outermost command: what the units inside it have left together. */
   inner: Room | undefined = undefined;
@@ -455,6 +456,25 @@ export class Budget {
     const unpaid = this.#meter.unpaidValues + values;
     this.#meter.unpaidValues = unpaid % UNPACKED_PER_STEP;
     this.step(Math.floor(unpaid / UNPACKED_PER_STEP));
+    this.build(VALUE_BYTES * values);
+  }
+
+  /** Counts objects that the running command may keep until it returns. They share the limit of its records. */
+  build(bytes: number): void {
+    const meter = this.#meter;
+    const max = this.#config.recordBytesPerCommand;
+    meter.builtBytes += bytes;
+    if (meter.builtBytes + meter.bytesGranted - meter.bytes > max && meter.grant !== "upkeep")
+      throw new OverBudget(errors.commandRecordBytes.reply(max));
+  }
+
+  /** The sum of `build`. Code that drops the counted objects restores the earlier sum. */
+  get builtBytes(): number {
+    return this.#meter.builtBytes;
+  }
+
+  set builtBytes(bytes: number) {
+    this.#meter.builtBytes = bytes;
   }
 
   /** For the SHA-1 hash of a string. */

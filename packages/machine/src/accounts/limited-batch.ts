@@ -1,5 +1,5 @@
 // A batch that counts the reads and writes of commands, so that none does too much.
-import type { ByteString } from "../base/byte-string.ts";
+import { type ByteString, copyOf } from "../base/byte-string.ts";
 import type { Range } from "../base/byte-tree.ts";
 import { SMALL_RECORD_BYTES } from "../base/layout.ts";
 import { Batch } from "../store/batch.ts";
@@ -44,7 +44,7 @@ export class LimitedBatch extends Batch {
     this.#budget.write(key.length + value.length, value.length <= SMALL_RECORD_BYTES && this.undo.isRewrite(key));
     if (this.#budget.countsGrowth)
       this.#budget.grownBytes += Math.max(0, value.length - (this.peek(key)?.length ?? -key.length));
-    super.put(key, value);
+    super.put(key, copyOf(value));
   }
 
   override delete(key: ByteString): void {

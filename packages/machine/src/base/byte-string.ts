@@ -28,6 +28,17 @@ export function joined(text: ByteString): ByteString {
   return text;
 }
 
+/** V8 copies shorter parts by itself. */
+const SHARED_BYTES_MIN = 13;
+
+/**
+ * An equal text with memory of its own. V8 keeps a whole string in memory as long as a part of it is in use, and limits count only the
+ * part. So code that keeps a text after the end of its command must keep a copy.
+ */
+export function copyOf(text: ByteString): ByteString {
+  return text.length < SHARED_BYTES_MIN ? text : ` ${text}`.slice(1);
+}
+
 export function byteString(bytes: Uint8Array): ByteString {
   return byteStringAt(bytes, 0, bytes.length);
 }

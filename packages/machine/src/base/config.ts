@@ -33,7 +33,7 @@ export interface MachineConfig {
   readonly stepsPerSecond: number;
   /** The same for the bytes of their commands and records, unless `ALLOWANCE.SET` has set it. */
   readonly bytesPerSecond: number;
-  /** Memory of the records that one command writes, and of the small ones that it reads. */
+  /** Memory of the records that one command writes, of the small ones that it reads, and of the objects that it builds from them. */
   readonly recordBytesPerCommand: number;
   /** The same for the commands of one commit, besides its large command. */
   readonly writtenBytesPerCommit: number;

@@ -87,7 +87,11 @@ export function distinctRanks(random: Random, size: number, count: number): numb
  * checked in the loop.
  */
 export function repeatedChoices<T>(
-  { random, config }: { readonly random: Random; readonly config: MachineConfig },
+  {
+    budget,
+    random,
+    config,
+  }: { readonly budget: { step(): void }; readonly random: Random; readonly config: MachineConfig },
   size: number,
   count: number,
   choose: (rank: number) => { readonly chosen: T; readonly bytes: number },
@@ -96,6 +100,7 @@ export function repeatedChoices<T>(
   let bytes = VALUE_BYTES * count;
   for (let left = count; left > 0; left--) {
     if (bytes > config.replyBytesMax) throw wouldExceed(config.replyBytesMax);
+    budget.step();
     const { chosen, bytes: more } = choose(random.below(size));
     bytes += more;
     choices.push(chosen);

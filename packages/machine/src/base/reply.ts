@@ -1,7 +1,6 @@
 // The replies of commands, independent of the protocol. Servers encode them as RESP2, RESP3 or JSON. The kinds are
 // those of RESP3; where RESP2 differs, the kind says how.
-import { type ByteString, joined } from "./byte-string.ts";
-import { SMALL_RECORD_BYTES } from "./layout.ts";
+import { type ByteString, copyOf, joined } from "./byte-string.ts";
 
 export type Reply =
   /** A status in ASCII, such as OK. */
@@ -130,11 +129,21 @@ function sumBytes(replies: readonly Reply[], enough: number): number {
   return bytes;
 }
 
-/** An equal reply whose short strings are copies. V8 keeps a whole record in memory as long as a part of it is in use. */
-export function copyOfReply(reply: Reply): Reply {
-  if (reply.kind === "bulk") return reply.value.length > SMALL_RECORD_BYTES ? reply : bulk(` ${reply.value}`.slice(1));
-  if (reply.kind === "dual") return dual(copyOfReply(reply.resp2), copyOfReply(reply.resp3));
-  if ("items" in reply) return { ...reply, items: reply.items.map(copyOfReply) };
-  if (!("entries" in reply)) return reply;
-  return { ...reply, entries: reply.entries.map(([key, value]) => [copyOfReply(key), copyOfReply(value)] as const) };
+/**
+ * Replaces the strings of a reply by copies, so that it keeps no more memory than `replyBytes` counts. The reply stays equal. Check its
+ * size first: it may contain one long string many times.
+ */
+export function copyStrings(reply: Reply, stringBytesMax: number = Infinity): void {
+  if (reply.kind === "bulk") {
+    if (reply.value.length <= stringBytesMax) (reply as { value: ByteString }).value = copyOf(reply.value);
+  } else if ("text" in reply) {
+    if (reply.text.length <= stringBytesMax) (reply as { text: ByteString }).text = copyOf(reply.text);
+    if (reply.kind === "error") for (const arg of reply.args ?? []) copyStrings(arg, stringBytesMax);
+  } else if ("items" in reply) {
+    for (const item of reply.items) copyStrings(item, stringBytesMax);
+  } else if ("entries" in reply) {
+    for (const pair of reply.entries) for (const item of pair) copyStrings(item, stringBytesMax);
+  } else if (reply.kind === "dual") {
+    for (const form of [reply.resp2, reply.resp3]) copyStrings(form, stringBytesMax);
+  }
 }

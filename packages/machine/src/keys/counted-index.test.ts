@@ -17,6 +17,7 @@ function nodesOver(batch: Batch): NodeStore {
     put: (key, value) => batch.put(key, value),
     delete: (key) => batch.delete(key),
     visit: () => undefined,
+    search: () => undefined,
     sort: () => undefined,
     isLimited: () => true,
     // Deletes immediately instead of using the garbage list.

@@ -9,7 +9,7 @@
 // nodes depend only on the order of the changes, so they are equal on all replicas. Removing a range adds the subtrees
 // in it to the garbage list.
 import { invariant } from "@quorate/core";
-import type { ByteString } from "../base/byte-string.ts";
+import { type ByteString, copyOf } from "../base/byte-string.ts";
 import { readU48, sized, type Unpacker, varint } from "../base/packing.ts";
 import {
   BYTES_MAX,
@@ -61,6 +61,8 @@ export const EMPTY_TREE: TreeState = { bytes: 0, root: 0, height: 0, size: 0, ne
 
 /** A longer root is a record of its own. */
 const ROOT_BYTES_MAX = 2000;
+/** An open tree keeps no longer key of a search in memory. */
+const REMEMBERED_BYTES_MAX = 512;
 
 /** Whether the tree has records besides that of its owner. */
 export function hasRecords({ height, size, record }: TreeState): boolean {
@@ -89,6 +91,8 @@ export interface NodeStore {
   delete(key: ByteString): void;
   /** Called for each entry that an iteration visits. */
   visit(keyBytes?: number): void;
+  /** Called for each search of a key. */
+  search(keyBytes: number): void;
   /** Called for each entry that is sorted into the tree with many others. */
   sort(): void;
   /** Deletes a node of that height and all nodes below it, now or later. */
@@ -220,7 +224,7 @@ export class CountedIndex {
       height: this.#height,
       size: this.#size,
       nextNode: this.#nextNode,
-      record: this.#rootRecord,
+      record: copyOf(this.#rootRecord),
     };
   }
 
@@ -477,6 +481,7 @@ export class CountedIndex {
 
   #seek(key: ByteString): Position {
     if (this.#lastSearch?.target === key) return this.#lastSearch.position;
+    this.#nodes.search(key.length);
     const path = new Array<Step>(this.#height);
     let id = this.#root;
     let before = 0;
@@ -491,7 +496,7 @@ export class CountedIndex {
     const leaf = this.#read(id);
     const { index, offset, found } = this.isUnsorted ? findInLeaf(leaf, key) : seekInLeaf(leaf, key);
     const position: Position = { path, leafId: id, leaf, count, index, offset, found, before };
-    this.#lastSearch = { target: key, position };
+    this.#lastSearch = key.length > REMEMBERED_BYTES_MAX ? undefined : { target: key, position };
     return position;
   }
 
@@ -826,6 +831,8 @@ export class CountedIndex {
   }
 
   #setRootRecord(record: ByteString): void {
+    // Each change copies the root, but only `save` writes it.
+    if (this.#rootRecord.length > BYTES_MAX) this.#nodes.visit(record.length);
     if (this.#isRootStored) this.#nodes.delete(this.#prefix + varint(this.#root));
     this.#isRootStored = false;
     this.#rootRecord = record;

@@ -7,7 +7,7 @@
 import type { Millis } from "@quorate/core";
 import type { Budget } from "../accounts/budget.ts";
 import { ByteMap } from "../base/byte-map.ts";
-import type { ByteString } from "../base/byte-string.ts";
+import { type ByteString, copyOf } from "../base/byte-string.ts";
 import { errors } from "../base/errors.ts";
 import { KEY_TYPES, type KeyType } from "../base/key-types.ts";
 import { HEADER, HEADER_KEY_PREFIX_BYTES, headerKey } from "../base/layout.ts";
@@ -79,7 +79,7 @@ const LARGE_BODY_BYTES = 12;
 const TREES_BYTES = 40;
 /** Above all characters of keys. */
 const SCOPES = 0x100;
-/** Memory of a header besides its key and body, roughly. */
+/** Memory of a header besides its key and body, roughly. Commands pay for it, so a change needs a feature level. */
 const OVERHEAD_BYTES = 200;
 const RECORDED_PER_STEP = 64;
 
@@ -129,7 +129,8 @@ export class Headers {
     this.#budget.step();
     if (key.length > this.#keyBytesMax) return undefined;
     const header = this.#find(key);
-    this.#budget.load(header, contentBytes(header.entry));
+    // The header of a missing key also stays in memory until the command ends.
+    this.#budget.load(header, key.length + contentBytes(header.entry) + OVERHEAD_BYTES);
     return header.entry;
   }
 
@@ -142,13 +143,25 @@ export class Headers {
     this.undo.add(header, header.entry);
     const growth = bytes - contentBytes(header.entry);
     if (this.#budget.countsGrowth) this.#budget.grownBytes += Math.max(0, growth + (header.entry ? 0 : key.length));
-    this.#youngBytes += growth;
+    // The count never falls, because a rollback can bring back what the write has removed.
+    this.#youngBytes += Math.max(0, growth);
     this.changedBytes += header.isChanged ? growth : key.length + bytes;
     this.#replace(header, entry);
   }
 
+  /** Call it only between units of work: a meter knows a loaded header by its identity. */
   mark(): void {
     this.undo.clear();
+    if (this.#youngBytes > this.#bytesMax) this.#dropUnchanged();
+  }
+
+  /** A commit has a limit for the headers that it changes, but not for those that its commands read. */
+  #dropUnchanged(): void {
+    const young = this.#young;
+    this.#renew(new ByteMap());
+    for (const [name, header] of young) if (header.isChanged) this.#young.set(name, header);
+    // The cache stays full, so a flush follows the commit.
+    this.#youngBytes = this.#bytesMax / 2 + 1;
   }
 
   rollback(savepoint: number): void {
@@ -230,8 +243,8 @@ export class Headers {
     const name = this.#scope + key;
     let header = this.#young.get(name);
     if (header === undefined) {
-      header = this.#old.get(name) ?? this.#load(this.#keyspace, key);
-      this.#young.set(name, header);
+      header = this.#old.get(name) ?? this.#load(this.#keyspace, copyOf(key));
+      this.#young.set(this.#scope + header.key, header);
       this.#youngBytes += key.length + contentBytes(header.entry) + OVERHEAD_BYTES;
     }
     this.#last = header;

@@ -5,7 +5,7 @@
 import type { Millis } from "@quorate/core";
 import type { Meta } from "../accounts/meta.ts";
 import { ByteMap } from "../base/byte-map.ts";
-import type { ByteString } from "../base/byte-string.ts";
+import { type ByteString, copyOf } from "../base/byte-string.ts";
 import { nameOfKey } from "../base/database-names.ts";
 
 /** The position of a policy is its code in records. */
@@ -69,7 +69,7 @@ export class ReadCounts {
     const name = nameOfKey(database, key);
     const known = this.#reads.get(name);
     if (known !== undefined) known.count = Math.min(USES_MAX, known.count + count);
-    else if (this.size < COLLECTED_KEYS_MAX) this.#reads.set(name, { database, key, count });
+    else if (this.size < COLLECTED_KEYS_MAX) this.#reads.set(copyOf(name), { database, key: copyOf(key), count });
   }
 
   /** Removes each key that it returns, in the order of their first reads. */

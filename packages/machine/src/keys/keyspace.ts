@@ -14,7 +14,7 @@ import type { Deadline, Deadlines } from "../accounts/deadlines.ts";
 import type { Meta } from "../accounts/meta.ts";
 import { NO_USER } from "../accounts/usage.ts";
 import { accessErrors } from "../base/access-errors.ts";
-import type { ByteString } from "../base/byte-string.ts";
+import { type ByteString, copyOf } from "../base/byte-string.ts";
 import { Interruption } from "../base/command-error.ts";
 import { isReserved, isTenant, nameOfKey, tenantOf } from "../base/database-names.ts";
 import { wrongType } from "../base/errors.ts";
@@ -100,6 +100,8 @@ const VISIT_STEPS = 3;
 /** Commands hash and compare the members that they visit. */
 const KEY_BYTES_PER_STEP = 128;
 const SORT_STEPS = 6;
+/** Memory of the trees of a collection, with their last search and an iterator. */
+const OPEN_COLLECTION_BYTES = 2048;
 
 const FIELDS_EXPIRED = "hexpired";
 /** To read so many bytes of large nodes counts as the removal of one more expired field. */
@@ -130,6 +132,7 @@ export class Keyspace {
     put: (key, value) => this.#batch.put(key, value),
     delete: (key) => this.#batch.delete(key),
     visit: (keyBytes = 0) => this.#budget.step(VISIT_STEPS + Math.floor(keyBytes / KEY_BYTES_PER_STEP)),
+    search: (keyBytes) => this.#budget.step(1 + Math.floor(keyBytes / KEY_BYTES_PER_STEP)),
     sort: () => this.#budget.step(SORT_STEPS),
     drop: (prefix, node, height) => this.#garbage.add({ kind: "subtree", prefix, node, height }),
     isLimited: () => {
@@ -195,7 +198,9 @@ export class Keyspace {
   /** The collection of a key, or undefined if the key is missing. */
   readCollection(key: ByteString, type: KeyType): Collection | undefined {
     const entry = this.readAs(key, type);
-    return entry === undefined ? undefined : this.open(entry);
+    if (entry === undefined) return undefined;
+    this.#budget.build(OPEN_COLLECTION_BYTES);
+    return this.open(entry);
   }
 
   /** The collection of a key, or a new one if the key is missing. Call `saveCollection` to store changes. */
@@ -278,7 +283,8 @@ export class Keyspace {
   /** Writes the record of a large value. Returns the body for the header. */
   #place(body: KeyEntry["body"], before: KeyEntry["body"] = ""): KeyEntry["body"] {
     const { length } = body;
-    if (typeof body !== "string" || length <= BODY_BYTES_MAX) return body;
+    if (typeof body !== "string") return body;
+    if (length <= BODY_BYTES_MAX) return copyOf(body);
     // A flush reads the record that it replaces. If that is much larger, the garbage list removes it.
     const isReplaced = typeof before !== "string" && before.length <= 2 * length;
     const large = { generation: isReplaced ? before.generation : ++this.#meta.generation, length };

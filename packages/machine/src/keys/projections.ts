@@ -22,7 +22,7 @@ import type { Budget, Cost } from "../accounts/budget.ts";
 import type { Meta, Projection } from "../accounts/meta.ts";
 import { SUBJECTS, type Suspensions } from "../accounts/suspensions.ts";
 import type { Tenants } from "../accounts/tenants.ts";
-import type { ByteString } from "../base/byte-string.ts";
+import { type ByteString, copyOf } from "../base/byte-string.ts";
 import type { Range } from "../base/byte-tree.ts";
 import type { MachineConfig } from "../base/config.ts";
 import { endOf } from "../base/layout.ts";
@@ -173,7 +173,8 @@ export class Projections {
 
   /** The module limits the number of its projections and the size of their definitions. It also adds the keys that exist already. */
   create(definition: Omit<Projection, "id" | "dueAt">): Projection {
-    const projection = { ...definition, id: ++this.#parts.meta.generation, dueAt: 0 };
+    // The definition stays in memory, so it must not share the memory of the command's words.
+    const projection = unpack(copyOf(pack({ ...definition, id: ++this.#parts.meta.generation, dueAt: 0 })));
     this.#write(projection);
     this.#replace([...this.all, projection]);
     return projection;
@@ -234,7 +235,7 @@ export class Projections {
   keep({ id }: Projection, state: ByteString): void {
     const { budget, meta } = this.#parts;
     budget.step(KEEP_STEPS + (meta.projections.size >>> 3) + (state.length >>> 6));
-    this.#update({ ...this.all.find((each) => each.id === id)!, state });
+    this.#update({ ...this.all.find((each) => each.id === id)!, state: copyOf(state) });
   }
 
   /** So many bytes of the output of a passive journal do not count as data. The number follows if the stream shrinks. */

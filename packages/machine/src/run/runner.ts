@@ -21,7 +21,7 @@ import { POSTPONED } from "../accounts/postponed.ts";
 import { moduleOfKind, Records } from "../accounts/records.ts";
 import { SUBJECTS, type Suspensions } from "../accounts/suspensions.ts";
 import type { Tenants } from "../accounts/tenants.ts";
-import type { ByteString } from "../base/byte-string.ts";
+import { type ByteString, copyOf } from "../base/byte-string.ts";
 import {
   type Authority,
   arityFits,
@@ -35,9 +35,10 @@ import { OverBudget } from "../base/command-error.ts";
 import type { MachineConfig } from "../base/config.ts";
 import { tenantPrefix } from "../base/database-names.ts";
 import { errors, unknownCommand, wrongArity } from "../base/errors.ts";
+import { SMALL_RECORD_BYTES } from "../base/layout.ts";
 import { decodeLogged } from "../base/logged-command.ts";
 import { Random } from "../base/random.ts";
-import { copyOfReply, OK, type Reply, replyBytes } from "../base/reply.ts";
+import { copyStrings, OK, type Reply, replyBytes } from "../base/reply.ts";
 import { runSteps } from "../base/steps.ts";
 import { type Allowances, NO_MEMBER } from "../cluster/allowances.ts";
 import type { Levels } from "../cluster/levels.ts";
@@ -286,7 +287,9 @@ export class Runner implements Executor {
     this.#work = work;
     this.innerReplyBytes = 0;
     try {
-      return this.#pipeline(work);
+      const outcome = this.#pipeline(work);
+      copyStrings(outcome.reply);
+      return outcome;
     } finally {
       this.#units--;
       this.#work = outer;
@@ -413,6 +416,7 @@ export class Runner implements Executor {
     budget.step(CALL_STEPS);
     const before = isPlainRead(found) ? undefined : this.savepoints.save();
     const wasInScript = this.#isInScript;
+    const { builtBytes } = budget;
     this.#depth++;
     try {
       if (this.#depth > NESTING_MAX) throw errors.nestedTooDeeply();
@@ -421,8 +425,7 @@ export class Runner implements Executor {
         throw errors.notNestable(command.name.toLowerCase());
       if (wasInScript && (command.runsScript === true || command.flags.includes("no-script")))
         throw errors.notFromScript();
-      const reply = this.#run(command, words);
-      return this.savepoints.dropsRecords ? copyOfReply(reply) : reply;
+      return this.#innerReply(this.#run(command, words), command);
     } catch (error) {
       if (before !== undefined) this.savepoints.rollback(before);
       if (error instanceof OverBudget) throw error;
@@ -430,12 +433,20 @@ export class Runner implements Executor {
       const reply = failureOf(error, words[0] ?? "", this);
       for (const watcher of this.watchers.values()) watcher.failed(found, words, this.meta.database, reply);
       this.#countReply(reply, this.innerReplyBytes);
-      return reply;
+      return this.#innerReply(reply, found);
     } finally {
       if (before !== undefined) this.savepoints.release(before);
+      budget.builtBytes = builtBytes;
       this.#depth--;
       this.#isInScript = wasInScript;
     }
+  }
+
+  /** No limit counts the strings of a script that has ended, or dropped records. So the reply must not keep them in memory. */
+  #innerReply(reply: Reply, command: TableEntry | undefined): Reply {
+    if (command?.runsScript === true) copyStrings(reply);
+    else if (this.savepoints.dropsRecords) copyStrings(reply, SMALL_RECORD_BYTES);
+    return reply;
   }
 
   /** Clients choose the data and the functions that such a command meets. So it is a unit with its own limits. */
@@ -493,7 +504,8 @@ export class Runner implements Executor {
     // A script can make a long message from a short command. Messages stay in memory until the commit ends.
     this.budget.write(message.channel.length + message.message.length);
     this.keys.checkName(message.channel);
-    this.#parts.messages.push({ ...message, channel: tenantPrefix(this.meta.database) + message.channel });
+    const channel = copyOf(tenantPrefix(this.meta.database) + message.channel);
+    this.#parts.messages.push({ ...message, channel, message: copyOf(message.message) });
   }
 
   check(words: readonly ByteString[], authority: Authority = this.authority): void {

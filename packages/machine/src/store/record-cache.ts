@@ -3,7 +3,7 @@
 //
 // Large records have their own limit. It is the size that a commit may read, so that a command reads each of them only once.
 //
-// The keys of missing records have a small limit. Most of them belong to deleted records, and nobody reads those again.
+// The keys of missing records have a small limit. Most of them belong to deleted records, which commands rarely read again.
 import type { ByteString } from "../base/byte-string.ts";
 import type { Range } from "../base/byte-tree.ts";
 import { allowGlobals, isGuarded } from "../base/forbidden-globals.ts";
@@ -12,7 +12,7 @@ import type { Entry, StoreReader } from "./store.ts";
 
 /** Memory of a cached record besides its bytes, roughly. */
 const OVERHEAD_BYTES = 100;
-/** The share of the cache for the keys of missing records. In a replica, it has room for the keys of one flush. */
+/** The share of the cache for the keys of missing records. */
 const MISSING_SHARE = 0.1;
 
 export class RecordCache implements StoreReader {

@@ -1,5 +1,5 @@
 // Reads the words of a command from left to right.
-import { type Arguments, type ByteString, int64, integerArgument, syntaxError } from "@quorate/machine";
+import { type Arguments, type ByteString, copyOf, int64, integerArgument, syntaxError } from "@quorate/machine";
 import { errors } from "./errors.ts";
 import { type KeyRange, rangeOf } from "./key-range.ts";
 import { KEY_BYTES_MAX } from "./store.ts";
@@ -94,4 +94,4 @@ export class Words {
 }
 
 /** No stored key lies between a long bound and this part of it. */
-export const shortBound = (bound: ByteString): ByteString => bound.slice(0, KEY_BYTES_MAX + 1);
+export const shortBound = (bound: ByteString): ByteString => copyOf(bound.slice(0, KEY_BYTES_MAX + 1));

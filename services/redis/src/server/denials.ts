@@ -1,5 +1,5 @@
 // ACL LOG: the refused commands and sign-ins of this replica's clients, newest first.
-import type { ByteString, Denial, Reply } from "@quorate/machine";
+import { type ByteString, copyOf, type Denial, type Reply } from "@quorate/machine";
 import { array, bulk, integer, map } from "./replies.ts";
 
 export interface Refused {
@@ -29,8 +29,7 @@ export class Denials {
 
   /** `client` is a line of CLIENT LIST. */
   add(refused: Refused, client: ByteString, now: number, entriesMax: number): void {
-    // Copies: a part of a string would keep all of it in memory.
-    const [object, user] = [refused.object, refused.user].map((text) => [...text.slice(0, TEXT_BYTES_MAX)].join(""));
+    const [object, user] = [refused.object, refused.user].map((text) => copyOf(text.slice(0, TEXT_BYTES_MAX)));
     const entry = { ...refused, object: object!, user: user!, client, updatedAt: now };
     const at = this.#entries
       .slice(0, COMPARED_ENTRIES)

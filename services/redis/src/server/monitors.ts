@@ -1,6 +1,6 @@
 // MONITOR: shows some clients the commands of the others, and those that their scripts run.
 
-import { type ByteString, byteString, quote } from "@quorate/machine";
+import { type ByteString, byteString, copyOf, quote } from "@quorate/machine";
 import type { RunningReplica, Words } from "@quorate/server";
 import type { Pushes } from "./pushes.ts";
 import type { Route } from "./router.ts";
@@ -49,7 +49,7 @@ export class Monitors {
     const shown: ByteString[] = [];
     let left = SHOWN_BYTES_MAX;
     for (const word of words) {
-      shown.push(word.length > left ? `${word.slice(0, Math.max(0, left))}...` : word);
+      shown.push(copyOf(word.length > left ? `${word.slice(0, Math.max(0, left))}...` : word));
       if (word.length > left) break;
       left -= word.length + 1;
     }

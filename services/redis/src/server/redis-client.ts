@@ -14,6 +14,7 @@ import {
   byteString,
   bytesOf,
   CommandError,
+  copyOf,
   DEFAULT_USER,
   joined,
   type Reply,
@@ -420,7 +421,7 @@ export class RedisClient implements ClientView {
     if (mayTranslate && this.#runTranslated(route, command, args, words)) return;
     if (command.name === "RESET") this.#replyMode.reset();
     if (command.name === "CLIENT") {
-      this.lastCommand = `client|${args[0]?.slice(0, 32).toLowerCase() ?? ""}`;
+      this.lastCommand = copyOf(`client|${args[0]?.slice(0, 32).toLowerCase() ?? ""}`);
       const mode = args.length === 2 && args[0]!.toLowerCase() === "reply" ? args[1]!.toLowerCase() : undefined;
       if (mode !== undefined && this.#replyMode.set(mode)) {
         if (mode === "on") connection.local(() => OK, this.#reply, { inTransaction: "run" });

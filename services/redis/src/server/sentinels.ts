@@ -7,7 +7,7 @@
 // If members may be Byzantine, a replica never sends its clients to another one.
 import { networkInterfaces } from "node:os";
 import type { AuthorIndex } from "@quorate/core";
-import type { ByteString } from "@quorate/machine";
+import { type ByteString, copyOf } from "@quorate/machine";
 import { type Address, parseAddress, type RunningReplica } from "@quorate/server";
 import { z } from "zod";
 import { SERVICE } from "./name.ts";
@@ -61,7 +61,7 @@ export class Sentinels {
 
   /** Undefined if this replica cannot serve. */
   async masterFor(client: ClientView, name: ByteString): Promise<{ address: Address; isOwn: boolean } | undefined> {
-    const host = `${parseAddress(client.address)?.host} ${name.slice(0, NAME_BYTES_MAX)}`;
+    const host = `${parseAddress(client.address)?.host} ${copyOf(name.slice(0, NAME_BYTES_MAX))}`;
     const other = (await this.#ask(host)).find(({ asMaster }) => asMaster !== undefined);
     if (!this.#replica.ready().ready) return undefined;
     const own = this.#renew(host);

@@ -1,7 +1,7 @@
 // The interface of commands that the server answers itself, without the machine: about the connection, the server and the
 // protocol. router.ts lists them.
 
-import type { ByteString, KeySpec, Reply } from "@quorate/machine";
+import { type ByteString, copyOf, type KeySpec, type Reply } from "@quorate/machine";
 import type { Access, Connection, LocalOptions, RunningReplica } from "@quorate/server";
 import type { BlockingCommands } from "../connection/blocking.ts";
 import type { Transaction } from "../connection/transaction.ts";
@@ -182,8 +182,7 @@ const ERROR_CODE_BYTES_MAX = 64;
 
 export function countError(statistics: ServerStatistics, text: ByteString): void {
   statistics.errorReplies++;
-  // A copy: a part of a string would keep all of it in memory.
-  const code = [...text.slice(0, ERROR_CODE_BYTES_MAX).split(" ", 1)[0]!].join("");
+  const code = copyOf(text.slice(0, ERROR_CODE_BYTES_MAX).split(" ", 1)[0]!);
   const count = statistics.errors.get(code) ?? 0;
   if (count > 0 || statistics.errors.size < ERROR_CODES_MAX) statistics.errors.set(code, count + 1);
 }

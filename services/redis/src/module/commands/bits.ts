@@ -86,8 +86,8 @@ function combineStrings(values: readonly ByteString[], combine: Combine): ByteSt
   const result = bytesOf(longest);
   for (const other of others) {
     for (let at = 0; at < other.length; at++) result[at] = combine(result[at]!, other.charCodeAt(at));
-    if (combine(1, 0) === 0) result.fill(0, other.length);
   }
+  if (combine(1, 0) === 0) result.fill(0, (others.at(-1) ?? longest).length);
   return byteString(result);
 }
 

@@ -215,6 +215,8 @@ interface Found extends ScoredMember {
 }
 
 const POSITION_STEPS = 4;
+/** Memory of a found member, with its part of the longest reply. */
+const FOUND_BYTES = 512;
 
 /** The members inside a shape. Stops after `limit` members; 0: no limit. */
 function membersInside({ budget }: CommandContext, set: SortedSet, shape: Shape, limit: number): Found[] {
@@ -227,7 +229,9 @@ function membersInside({ budget }: CommandContext, set: SortedSet, shape: Shape,
       budget.step(POSITION_STEPS);
       const position = positionOf(score);
       const distance = distanceInside(shape, position);
-      if (distance !== undefined) found.push({ member, score, position, distance });
+      if (distance === undefined) continue;
+      budget.build(FOUND_BYTES);
+      found.push({ member, score, position, distance });
       if (limit > 0 && found.length >= limit) return found;
     }
   }

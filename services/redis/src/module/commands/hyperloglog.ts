@@ -69,7 +69,7 @@ function unpackDense(value: ByteString): Uint8Array {
 function unpackSparse(value: ByteString): Uint8Array {
   const registers = new Uint8Array(REGISTERS);
   let index = 0;
-  for (let at = HEADER_BYTES; at < value.length; at++) {
+  for (let at = HEADER_BYTES; at < value.length && index <= REGISTERS; at++) {
     const code = value.charCodeAt(at);
     if (code >= 0x80) {
       const end = index + (code & 3) + 1;

@@ -482,7 +482,7 @@ export const keyCommands: CommandFamily = {
         const page = context.keys.scan(position, count);
         const found = page.keys.filter(
           ([key, entry]) =>
-            matches(key) && keyFilter?.(key) !== false && (type === undefined || word(type) === word(entry.type)),
+            matches(key) && keyFilter?.(key) !== false && (type === undefined || type === word(entry.type)),
         );
         return array([bulk(String(page.next)), array(found.map(([key]) => bulk(key)))]);
       },

@@ -67,7 +67,7 @@ export function parseScanOptions({ budget }: CommandContext, args: Arguments, sc
       count = integerArgument(value);
       if (count < 1) throw syntaxError();
     } else if (option === "match") matches = globOf(value, budget);
-    else if (option === "type" && scanned === undefined) type = value;
+    else if (option === "type" && scanned === undefined) type = word(value);
     else throw syntaxError();
   }
   return { matches, count, type, noValues };

@@ -78,8 +78,9 @@ function* merged(left: Members, right: Members): Generator<ByteString> {
 /** The members of the first set that are in no other set. */
 function* difference([first, ...others]: Sets): Generator<ByteString> {
   if (first === undefined) return;
+  const present = others.filter((set) => set !== undefined);
   for (const member of keysOf(first)) {
-    if (!others.some((other) => other?.has(member) === true)) yield member;
+    if (!present.some((other) => other.has(member))) yield member;
   }
 }
 

@@ -63,18 +63,25 @@ function sortOptions(args: Arguments, canStore: boolean): SortOptions {
   return { by, keepsOrder, get, offset: Math.max(0, offset), limit, descending, alpha, target };
 }
 
-/** The value that a pattern names: `*` stands for the element, `->` precedes a hash field, `#` is the element itself. */
-function lookUp(context: CommandContext, pattern: ByteString, element: ByteString): ByteString | undefined {
-  const { keys, config } = context;
-  if (pattern === "#") return element;
+type LookUp = (element: ByteString) => ByteString | undefined;
+
+/** Finds the value that a pattern names: `*` stands for the element, `->` precedes a hash field, `#` is the element itself. */
+function lookUpOf(context: CommandContext, pattern: ByteString): LookUp {
+  const { budget, config, keys } = context;
+  if (pattern === "#") return (element) => element;
   const star = pattern.indexOf("*");
-  if (star < 0) return undefined;
+  if (star < 0) return () => undefined;
   const arrow = pattern.indexOf("->", star + 1);
-  const hasField = arrow >= 0 && arrow + 2 < pattern.length;
-  const key = pattern.slice(0, star) + element + pattern.slice(star + 1, hasField ? arrow : undefined);
-  const entry = key.length > config.keyBytesMax ? undefined : keys.read(key);
-  if (entry?.type !== (hasField ? "hash" : "string")) return undefined;
-  return hasField ? fieldValue(context, keys.open(entry), memberKey(pattern.slice(arrow + 2))) : keys.bodyOf(entry);
+  const field = arrow >= 0 && arrow + 2 < pattern.length ? memberKey(pattern.slice(arrow + 2)) : undefined;
+  const [before, after] = [pattern.slice(0, star), pattern.slice(star + 1, field === undefined ? undefined : arrow)];
+  return (element) => {
+    const key = before + element + after;
+    if (key.length > config.keyBytesMax) return undefined;
+    budget.readBytes(key.length);
+    const entry = keys.read(key);
+    if (entry?.type !== (field === undefined ? "string" : "hash")) return undefined;
+    return field === undefined ? keys.bodyOf(entry) : fieldValue(context, keys.open(entry), field);
+  };
 }
 
 /** The elements in the order of the collection, from `offset` on. Sets are in no useful order. */
@@ -128,10 +135,10 @@ function sortedElements(context: CommandContext, entry: KeyEntry, options: SortO
   const { by, keepsOrder, offset, limit, descending } = options;
   if (keepsOrder && entry.type !== "set") return elementsOf(context, entry, options);
   // A set has no order to keep, so its members are sorted as texts.
-  const pattern = keepsOrder ? undefined : by;
+  const lookUp = lookUpOf(context, keepsOrder || by === undefined ? "#" : by);
   const alpha = options.alpha || keepsOrder;
   const weighted = elementsOf(context, entry, { offset: 0, limit: -1, descending: false }).map((element): Weighted => {
-    const text = pattern === undefined ? element : lookUp(context, pattern, element);
+    const text = lookUp(element);
     context.budget.readBytes(1 + element.length + (text?.length ?? 0));
     return { element, weight: alpha ? text : text === undefined ? 0 : weightOf(text) };
   });
@@ -148,10 +155,12 @@ function selectValues(
   if (patterns.length === 0) return elements;
   const { replyBytesMax } = context.config;
   const values: (ByteString | undefined)[] = [];
+  const lookUps = patterns.map((pattern) => lookUpOf(context, pattern));
   let bytes = 0;
   for (const element of elements) {
-    for (const pattern of patterns) {
-      const value = lookUp(context, pattern, element);
+    for (const lookUp of lookUps) {
+      context.budget.step();
+      const value = lookUp(element);
       bytes += VALUE_BYTES + (value?.length ?? 0);
       if (bytes > replyBytesMax) throw wouldExceed(replyBytesMax);
       values.push(value);

@@ -72,6 +72,11 @@ export interface Pending {
 /** The event when a group gets a new consumer. */
 export const CONSUMER_CREATED = "xgroup-createconsumer";
 
+/** The values that a reply has for each of these records. */
+const GROUP_VALUES = 16;
+const CONSUMER_VALUES = 12;
+const PENDING_VALUES = 5;
+
 export class Stream {
   lastId: StreamId = LOWEST_ID;
   maxDeletedId: StreamId = LOWEST_ID;
@@ -209,7 +214,7 @@ export class Stream {
 
   /** The groups, sorted by name. */
   get groups(): readonly Group[] {
-    return Array.from(this.#withPrefix("g"), ([name, record]) => unpackGroup(name, record));
+    return Array.from(this.#withPrefix("g", GROUP_VALUES), ([name, record]) => unpackGroup(name, record));
   }
 
   createGroup(name: ByteString, lastId: StreamId, entriesRead: number | undefined): void {
@@ -237,7 +242,9 @@ export class Stream {
 
   /** The consumers of a group, sorted by name. */
   consumers(group: Group): readonly Consumer[] {
-    const numbers = Array.from(this.#withPrefix(`${membersOf(group)}c`), ([, record]) => new Unpacker(record).u48());
+    const numbers = Array.from(this.#withPrefix(`${membersOf(group)}c`, CONSUMER_VALUES), ([, record]) =>
+      new Unpacker(record).u48(),
+    );
     return numbers.map((number) => this.consumerOf(group, number));
   }
 
@@ -268,7 +275,7 @@ export class Stream {
   deleteConsumer(group: Group, { name, number }: Consumer): void {
     const members = membersOf(group);
     const queue = `${members}q${u48(number)}`;
-    for (const id of Array.from(this.#withPrefix(queue), ([key]) => key)) this.#state.delete(`${members}p${id}`);
+    for (const id of Array.from(this.#withPrefix(queue, 1), ([key]) => key)) this.#state.delete(`${members}p${id}`);
     this.#deletePrefix(queue);
     this.#state.delete(`${members}c${name}`);
     this.#state.delete(`${members}n${u48(number)}`);
@@ -285,7 +292,7 @@ export class Stream {
 
   /** The pending entries of a group, or of one consumer, from an ID on. The stream must not change during the iteration. */
   *pendingFrom(group: Group, start: StreamId, consumer?: Consumer): Generator<Pending> {
-    for (const [id, record] of this.#withPrefix(pendingPrefix(group, consumer), start))
+    for (const [id, record] of this.#withPrefix(pendingPrefix(group, consumer), PENDING_VALUES, start))
       yield consumer === undefined ? unpackPending(id, record) : this.pending(group, id)!;
   }
 
@@ -330,10 +337,15 @@ export class Stream {
     return this.#collection.scores!;
   }
 
-  /** The records with this prefix, from `start` on. Keys are returned without the prefix. */
-  *#withPrefix(prefix: ByteString, start: ByteString = ""): Generator<readonly [ByteString, ByteString]> {
+  /** The records with this prefix, from `start` on. Keys are returned without the prefix. The caller makes `values` of each. */
+  *#withPrefix(
+    prefix: ByteString,
+    values: number,
+    start: ByteString = "",
+  ): Generator<readonly [ByteString, ByteString]> {
     for (const [key, record] of this.#state.walk(this.#state.rank(prefix + start))) {
       if (!key.startsWith(prefix)) return;
+      this.#budget.unpack(values);
       yield [key.slice(prefix.length), record];
     }
   }

@@ -19,7 +19,6 @@ import {
   rangedInteger,
   syntaxError,
   word,
-  wrongType,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { compareScored, membersReply, type ScoredMember, SortedSet, storeSortedSet } from "./sorted-set.ts";
@@ -115,11 +114,10 @@ function openSource(keys: CommandContext["keys"], key: ByteString): Source {
   const entry = keys.read(key);
   if (entry === undefined) return NONE;
   if (entry.type === "zset") {
-    const set = new SortedSet(keys.open(entry));
+    const set = new SortedSet(keys.readCollection(key, "zset")!);
     return { size: set.size, members: () => set, score: (member) => set.score(member), weight: 1 };
   }
-  if (entry.type !== "set") throw wrongType();
-  const { index } = keys.open(entry);
+  const { index } = keys.readCollection(key, "set")!;
   return {
     size: index.size,
     members: () => plainMembers(index),
@@ -171,7 +169,8 @@ function intersection([smallest = NONE, ...others]: readonly Source[], aggregate
 }
 
 function difference([first = NONE, ...others]: readonly Source[]): ScoredMember[] {
-  return [...first.members()].filter(({ member }) => others.every((other) => other.score(member) === undefined));
+  const present = others.filter(({ size }) => size > 0);
+  return [...first.members()].filter(({ member }) => present.every((other) => other.score(member) === undefined));
 }
 
 /** The sort is stable, so sources of the same size keep their order. */

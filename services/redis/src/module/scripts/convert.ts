@@ -125,8 +125,10 @@ function tableReply(table: LuaTable, protocol: Protocol, visit: Visit, depth: nu
 
 function entriesOf(table: LuaTable, visit: Visit): (readonly [LuaValue, LuaValue])[] {
   const entries: (readonly [LuaValue, LuaValue])[] = [];
-  for (let entry = table.next(undefined, visit); entry !== undefined; entry = table.next(entry[0], visit))
+  for (let entry = table.next(undefined, visit); entry !== undefined; entry = table.next(entry[0], visit)) {
+    visit();
     entries.push(entry);
+  }
   return entries;
 }
 

@@ -14,6 +14,7 @@ import {
   type ByteString,
   type CommandContext,
   type CommandFlag,
+  copyOf,
   databaseAt,
   type ErrorReply,
   formatDouble,
@@ -90,11 +91,15 @@ export function createRedisLibrary(
   };
   const call = (args: LuaValue[]): Reply => {
     if (args.length === 0) return errors.callWithoutArguments.reply();
-    for (let at = 0; at < args.length; at++) {
+    const { commandBytesMax } = running().context.config;
+    for (let at = 0, bytes = 0; at < args.length; at++) {
       const arg = args[at];
       if (typeof arg === "number") args[at] = textOf(arg);
-      else if (typeof arg === "string") runtime.work(1 + Math.floor(arg.length / ARGUMENT_BYTES_PER_STEP));
-      else return errors.callArgumentType.reply();
+      else if (typeof arg === "string") {
+        runtime.work(1 + Math.floor(arg.length / ARGUMENT_BYTES_PER_STEP));
+        if ((bytes += arg.length) > commandBytesMax) return kernelErrors.commandTooLarge.reply(commandBytesMax);
+        args[at] = copyOf(arg);
+      } else return errors.callArgumentType.reply();
     }
     return charged(() => run(running(), args as ByteString[]));
   };

@@ -22,6 +22,7 @@ import {
   COMPILED_BYTES_MAX,
   COMPILED_MAX,
   type CommandContext,
+  copyOf,
   type ErrorReply,
   OverBudget,
   type Reply,
@@ -63,11 +64,16 @@ const redis = createRedisLibrary(
   () => running!,
   (run) => {
     const { context } = running!;
-    context.budget.step(CALL_STEPS);
+    const { budget } = context;
+    const { builtBytes } = budget;
+    budget.step(CALL_STEPS);
     charge(context);
     try {
+      // The script's values and the command's records share one heap.
+      budget.build(SCRIPT_MEMORY_BYTES - engine.runtime.memory);
       return run();
     } finally {
+      budget.builtBytes = builtBytes;
       grant(context);
     }
   },
@@ -83,9 +89,10 @@ export interface Call {
 }
 
 /** Compiles the text of a script. Throws a `LuaSyntaxError`. */
-export function compileScript(source: ByteString, chunk: "user_script" | "user_function"): Script {
-  const known = compiled.get(source)?.script;
+export function compileScript(text: ByteString, chunk: "user_script" | "user_function"): Script {
+  const known = compiled.get(text)?.script;
   if (known?.chunk === chunk) return known;
+  const source = copyOf(text);
   // The first line can name the engine. The line numbers must not change.
   const script = engine.compile(source.startsWith("#!") ? source.replace(/^[^\n]*/, "") : source, chunk);
   if (compiled.size >= COMPILED_MAX || compiledBytes > COMPILED_BYTES_MAX) {

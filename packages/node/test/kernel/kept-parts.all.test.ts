@@ -1,0 +1,136 @@
+// V8 keeps a whole string in memory as long as a part of it is in use. Scripts, timers and votes run commands whose words are such parts.
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { Runner } from "@quorate/machine/internals";
+import { RespClient } from "@quorate/test-kit";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { beforeAll, expect, it, onTestFinished } from "vitest";
+import { TestClient } from "../../../../services/etcd/test/client.ts";
+import { copiesOf, EXAMPLES, type Example, FAMILIES, userOf, type Words } from "./examples.ts";
+import { World } from "./world.ts";
+
+const WHOLE_BYTES = 2 * 2 ** 20;
+/** V8 copies a part of less than 13 bytes. The machine stores a value of more than 4,000 in a record of its own. */
+const PART_BYTES = [20, 5000];
+
+let collect: () => void;
+beforeAll(() => {
+  setFlagsFromString("--expose-gc");
+  collect = runInNewContext("gc") as () => void;
+});
+
+/** The number of whole strings that the runs leave in memory. Each has a new machine. */
+function wholesKeptBy(runs: readonly ((world: World) => void)[]): number {
+  const largeBytes = (): number => {
+    // V8 keeps the subject of the last match.
+    /./.test(".");
+    collect();
+    const spaces = getHeapSpaceStatistics().filter(({ space_name }) => /^(new_)?large_object/.test(space_name));
+    return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+  };
+  const worlds = runs.map(() => new World());
+  const before = largeBytes();
+  for (const [at, run] of runs.entries()) run(worlds[at]!);
+  const after = largeBytes();
+  // This use keeps the machines in memory until here.
+  for (const { machine } of worlds) expect(machine.scrub()).toBe(true);
+  return Math.max(0, Math.round((after - before) / WHOLE_BYTES));
+}
+
+const partOfWhole = (word: string): string =>
+  word.length < 13 ? word : word.padEnd(WHOLE_BYTES, "-").slice(0, word.length);
+
+/** The lines with long keys, and with long keys and values. */
+const variantsOf = (lines: readonly Words[], newName: () => string): readonly Words[] => [
+  ...copiesOf(lines, 1, () => newName().padEnd(PART_BYTES[0]!, "x")),
+  ...PART_BYTES.flatMap((bytes) =>
+    copiesOf(lines, 1, () => newName().padEnd(PART_BYTES[0]!, "x")).map((words) =>
+      words.map((word, at) => (at > 1 && /^[a-z][\w ]{0,12}$/.test(word) ? word.padEnd(bytes, "x") : word)),
+    ),
+  ),
+];
+
+it.each(FAMILIES)("no command of %s keeps the string of which its word is a part", (family) => {
+  const { runCommand } = Runner.prototype;
+  Runner.prototype.runCommand = function (words, found) {
+    return runCommand.call(this, words.map(partOfWhole), found);
+  };
+  onTestFinished(() => void (Runner.prototype.runCommand = runCommand));
+  // A server keeps replies until their clients have read them.
+  const replies: unknown[] = [];
+  const runOf = (example: Example) => (world: World) => {
+    for (const words of variantsOf(example.lines, () => world.newName()))
+      replies.push(world.all(userOf(example), [words]));
+    // The machine keeps the results of its last commit.
+    world.all("root", [["PING"]]);
+  };
+  const examples = EXAMPLES.filter(({ command }) => command.family === family);
+  const kept = wholesKeptBy(examples.map(runOf));
+  const culprits = kept === 0 ? [] : examples.filter((example) => wholesKeptBy([runOf(example)]) > 0);
+  expect(kept, culprits.map(({ lines }) => lines.at(-1)!.join(" ")).join("\n")).toBe(0);
+});
+
+it("a script that reads short parts of long strings leaves none of them in memory", () => {
+  const script = `return redis.call('EXISTS', (ARGV[1] .. ('-'):rep(${WHOLE_BYTES})):sub(1, 20))`;
+  const run = (world: World): void => {
+    for (let count = 0; count < 10; count++) {
+      expect(world.as("eve", `EVAL "${script}" 0 ${world.newName()}`)).toBe("(integer) 0");
+      expect(world.read("eve", "EVAL_RO", script, "0", world.newName())).toBe("(integer) 0");
+    }
+  };
+  expect(wholesKeptBy([run])).toBe(0);
+});
+
+it.each(["return part", "return {ok = part}", "return {{err = part}}", "error({err = part})"])(
+  "the reply of a script that ends with `%s` keeps only that part in memory",
+  (end) => {
+    const replies: unknown[] = [];
+    const run = (world: World): void => {
+      for (const bytes of PART_BYTES) {
+        const words = ["EVAL_RO", `local part = ('E '):rep(${WHOLE_BYTES / 2}):sub(1, ${bytes}) ${end}`, "0"];
+        replies.push(world.all("eve", [words]), world.query(words));
+      }
+    };
+    expect(wholesKeptBy([run])).toBe(0);
+    for (const reply of replies) expect(JSON.stringify(reply)).toContain("E E E E");
+  },
+);
+
+/** A replica with a heap of less than `REQUESTS` words of `WORD_BYTES`. */
+const startSmallReplica = () =>
+  startProcessCluster({ replicas: 1, etcd: true, durability: "os", nodeFlags: ["--max-old-space-size=128"] });
+/** Node.js keeps a longer word outside of the heap. */
+const WORD_BYTES = 1_000_000;
+const REQUESTS = 150;
+const NAMES = Array.from({ length: REQUESTS }, (_, at) => `k${at}`);
+
+it("a replica survives an HTTP request whose scripts read and return parts of long strings", async () => {
+  const cluster = await startSmallReplica();
+  const script = `local part = (ARGV[1] .. ('-'):rep(${WORD_BYTES})):sub(1, 20) redis.call('EXISTS', part) return part`;
+  for (const command of ["EVAL", "EVAL_RO"]) {
+    const response = await fetch(`${cluster.httpUrl(0)}/v1/commands`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ commands: NAMES.map((name) => ({ words: [command, script, "0", command + name] })) }),
+    });
+    const answers = NAMES.map((name) => ({ reply: (command + name).padEnd(20, "-") }));
+    expect(await response.json()).toMatchObject({ answers });
+  }
+});
+
+it("a replica survives idle Redis clients that have sent a long subcommand", async () => {
+  const cluster = await startSmallReplica();
+  for (const name of NAMES) {
+    const client = await RespClient.connect(cluster.redisPort(0));
+    expect(await client.run("CLIENT", name.padEnd(WORD_BYTES, "x"))).toContain("unknown subcommand");
+  }
+});
+
+it("a replica survives etcd watches of long keys", async () => {
+  const client = await TestClient.connect((await startSmallReplica()).etcdUrl(0));
+  const stream = await client.watch({ key: "first" });
+  for (const name of NAMES) {
+    stream.send({ create_request: { key: name.padEnd(WORD_BYTES, "x") } });
+    expect(await stream.next()).toMatchObject({ created: true });
+  }
+}, 120_000);
