@@ -87,7 +87,14 @@ it.each<[string, readonly Words[]]>([
     ],
   ],
   ["SDIFF of many small sets", [...SETS, ["SDIFF", "many", ...repeated(10_000, "one")]]],
-  ["SDIFF of many missing sets", [...SETS, ["SDIFF", "many", ...repeated(60_000, "missing")]]],
+  [
+    "SDIFF of many missing sets",
+    [
+      ...SETS,
+      ...["a", "b"].map((name) => ["SADD", "many", ...numbers(10_000).map((at) => name + at)]),
+      ["SDIFF", "many", ...repeated(50_000, "missing")],
+    ],
+  ],
   ["ZDIFF of many missing sets", [...SETS, ["ZDIFF", "60001", "many", ...repeated(60_000, "missing")]]],
   ["PFCOUNT of a long corrupt value", [["SET", "k", `HYLL\x01${LONG.repeat(4)}`], inLoop(["PFCOUNT", "k"])]],
   [
@@ -112,7 +119,7 @@ it.each<[string, readonly Words[]]>([
 ])("the steps explain the time of %s", (_, lines) => expectPaid("mallory", lines));
 
 it.each([
-  ["SRANDMEMBER", "many", "-600000"],
+  ["SRANDMEMBER", "one", "-600000"],
   ["SORT", "many", ...repeated(60, "GET", "#")],
 ])("%s pays for the values of a reply that is too large", (...words) => {
   const world = new World();

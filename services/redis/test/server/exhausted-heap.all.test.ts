@@ -39,8 +39,8 @@ const INPUTS: Readonly<Record<string, readonly Words[]>> = {
     "local s, t = ('x'):rep(1e6), {} for i = 1, 600 do t[i] = s end redis.call('SADD', 'k', unpack(t))",
   ),
   "a script that keeps many tables during a large command": script(
-    `local t for i = 1, 4e5 do t = {t} t[0] = nil end
-     redis.call('JSON.SET', 'k', '$', '[' .. (('['):rep(100) .. (']'):rep(100) .. ','):rep(14000) .. '0]') return #t`,
+    `local t for i = 1, 8e5 do t = {t} t[0] = nil end
+     redis.call('JSON.SET', 'k', '$', '[' .. (('['):rep(100) .. (']'):rep(100) .. ','):rep(11000) .. '0]') return #t`,
   ),
 };
 
