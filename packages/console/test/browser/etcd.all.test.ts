@@ -67,10 +67,13 @@ it.skipIf(chromium === undefined)(
     await page.getByText("/registry/pods/*").waitFor();
     await watch.body!.cancel();
 
+    // A read of the page that overlaps the creation of the first user would get the status 503.
+    await page.goto("about:blank");
     const [root, web] = ["a".repeat(32), "b".repeat(32)];
     await run(`USER.SET root TOKEN ${root} +@all`);
     await run(`AUTH ${root}`);
     await run(`USER.SET web TOKEN ${web} +@etcd resetkeys ~/registry/web/*`);
+    await console.go("#/etcd?view=watchers");
     await page.getByLabel("Password or token").fill(web);
     await page.getByRole("button", { name: "Sign in" }).click();
     await page.getByText("only administrators").waitFor();
