@@ -106,7 +106,7 @@ export class LuaEngine {
     try {
       return one(main());
     } finally {
-      // The function can keep the script's arguments in memory.
+      // The closure of the seed can keep the script's arguments in memory.
       this.#random.pendingSeed = undefined;
       for (const name in globals) this.#library.delete(name);
       for (const [name, value] of hidden) this.#library.set(name, value);

@@ -61,7 +61,7 @@ export const EMPTY_TREE: TreeState = { bytes: 0, root: 0, height: 0, size: 0, ne
 
 /** A longer root is a record of its own. */
 const ROOT_BYTES_MAX = 2000;
-/** An open tree keeps no longer key of a search in memory. */
+/** An open tree remembers its last search only if the key has at most this size. */
 const REMEMBERED_BYTES_MAX = 512;
 
 /** Whether the tree has records besides that of its owner. */
