@@ -106,8 +106,7 @@ export class BlockLog {
     this.#appended = scan.sequence;
     this.#durable = scan.sequence;
     const [oldest] = scan.segments;
-    // Records enter the log with increasing rounds, except for some hundred.
-    if (oldest !== undefined && oldest.base > 0) this.#removedRound = oldest.highestRound;
+    this.#removedRound = oldest?.roundBefore ?? 0;
     const newest = scan.spares.at(-1) ?? scan.segments.at(-1);
     this.#spares = new Spares(options, scan.spares, (newest?.number ?? 0) + 1, () => this.#updatePressure());
   }
@@ -343,7 +342,9 @@ export class BlockLog {
 
   async #rotate(): Promise<void> {
     const segment = await this.#spares.take();
-    segment.base = this.#segments.at(-1)?.last ?? 0;
+    const before = this.#segments.at(-1);
+    segment.base = before?.last ?? 0;
+    segment.roundBefore = Math.max(before?.roundBefore ?? 0, before?.highestRound ?? 0);
     this.#segments.push(segment);
     this.#writeOwn("instance", this.#options.instance);
     // The previous segment is full now, and may be obsolete already.
@@ -372,7 +373,7 @@ export class BlockLog {
     const entry: Entry = {
       kind,
       sequence: segment.last,
-      round: 0,
+      round: kind === "instance" ? segment.roundBefore : 0,
       durable: Math.min(this.#durable, segment.last),
       bytes,
     };

@@ -28,7 +28,7 @@ export interface LogRecord {
 /**
  * Only a `record` has a sequence of its own. The other kinds carry the sequence of the record before them: `instance` starts
  * every segment and every opening, `mark` confirms what is durable if no record follows, and `stop` ends a log that was
- * closed in order.
+ * closed in order. The round of an `instance` entry is the highest one of all earlier segments.
  */
 export type EntryKind = "record" | "mark" | "instance" | "stop";
 

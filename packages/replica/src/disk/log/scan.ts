@@ -145,6 +145,7 @@ class Scanner {
         if (kind !== "instance" || (this.#segments.length > 0 && sequence !== this.#sequence)) break;
         // The log starts at a later record after segments were reclaimed.
         segment.base = this.#sequence = sequence;
+        segment.roundBefore = round;
       } else if (sequence !== this.#sequence + (kind === "record" ? 1 : 0)) break;
       if (kind === "record") {
         segment.index(round, offset);

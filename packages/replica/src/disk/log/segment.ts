@@ -94,6 +94,8 @@ export class Segment {
   readonly cipher: Cipher | undefined;
   /** Sequence before the first record. */
   base = 0;
+  /** The highest round of all records before this segment. After a restart, it shows which rounds the log has removed. */
+  roundBefore: Round = 0;
   /** Offset of the next entry. */
   end: number = SEGMENT_HEADER_BYTES;
   /** Offset of each record. */

@@ -94,6 +94,19 @@ describe.each<{ readonly name: string; readonly open: () => Promise<Subject> }>(
   });
 });
 
+it("a block log finds all rounds that it has kept, and no other ones, after a restart", async () => {
+  const files = new MemoryFiles();
+  const log = await openLog(files);
+  log.append(records(1, 300));
+  await log.sync();
+  log.forget(200);
+  await log.checkSpace();
+  const opened = await openLog(files.afterKill());
+  const { round, sequence } = (await recordsOf(opened))[0]!;
+  expect([opened.find(round - 2), opened.find(round - 1)]).toEqual([undefined, sequence]);
+  await Promise.all([log.close(), opened.close()]);
+});
+
 it("a block log refuses a record with a wrong sequence", async () => {
   const log = await openLog(new MemoryFiles());
   log.append([record(1)]);
