@@ -20,7 +20,6 @@ export {
   type Rules,
   type Tuning,
 } from "./options.ts";
-export { firstCheckpoint } from "./order/checkpoints.ts";
 export { type Divergence, divergenceIn } from "./order/divergence.ts";
 export type {
   Channel,
@@ -55,6 +54,7 @@ export type {
   Keys,
   Peer,
   Role,
+  SnapshotProblem,
   SupervisedMachine,
   Supervisor,
   SupervisorOptions,

@@ -100,4 +100,5 @@ export { ClusterClock } from "./time/cluster-clock.ts";
 export { FIRST_PLACE, type Place, SnapshotReader } from "./transfer/snapshot-reader.ts";
 export { StateCopy } from "./transfer/state-copy.ts";
 export { StateReceiver } from "./transfer/state-receiver.ts";
+export { StateSource } from "./transfer/state-source.ts";
 export { TargetSearch, targetStatement } from "./transfer/target-search.ts";

@@ -7,6 +7,7 @@ export type Mark =
   | "recovery-rejoining"
   | "recovery-ended"
   | "snapshot-requested"
+  | "snapshot-unavailable"
   | "snapshot-chosen"
   | "snapshot-refused"
   | "snapshot-source-lost"
@@ -16,6 +17,7 @@ export type Mark =
   | "snapshot-resumed"
   | "snapshot-served"
   | "snapshot-expired"
+  | "state-behind-log"
   | "own-blocks-kept"
   | "proposal-resumed"
   | "proposal-refused"
@@ -57,6 +59,7 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "recovery-rejoining": info("enough members have answered: waiting for the round of the first own block"),
   "recovery-ended": info("the recovery has ended"),
   "snapshot-requested": info("the other members lack blocks or commits that this replica needs: requesting a snapshot"),
+  "snapshot-unavailable": warn("the other members offer no snapshot that this replica can take: asking again"),
   "snapshot-chosen": info("enough members offer the same snapshot: copying it"),
   "snapshot-refused": warn("a member sent a false offer, manifest or chunk of a snapshot: using the other sources"),
   "snapshot-source-lost": warn(
@@ -68,6 +71,9 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "snapshot-resumed": info("the last start ended directly after a snapshot: fetching the blocks since the snapshot"),
   "snapshot-served": info("offering a snapshot to another replica"),
   "snapshot-expired": warn("the transfer of a snapshot retains too much of the disk: ending the transfer"),
+  "state-behind-log": warn(
+    "the block log does not reach back to the state: keeping the log, and requesting a snapshot",
+  ),
   "own-blocks-kept": debug("own blocks are newer than the horizon of the snapshot: keeping the blocks"),
   "proposal-resumed": debug("the block log ends with a proposal that has no certificate: proposing it again"),
   "proposal-refused": info("a member cannot sign the own proposal"),

@@ -60,7 +60,13 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   /** The feature level with which the present epoch began, or the epoch that the last commit has ended. */
   levelOfEpoch(epoch: number): Level;
   readonly chain: Chain;
-  /** Begins to make the state durable now. The owner calls `stateDurable` afterwards. */
+  /**
+   * Begins to make the state durable now. The owner calls `stateDurable` afterwards.
+   *
+   * Before this flush and any other one, the owner must sync the log. The engine syncs only for its own blocks, so the votes that
+   * have decided the last commits may be in memory. Without them, a restart cannot derive the commit point of the state, and cannot
+   * supply that state to a member that is behind.
+   */
   flush(): void;
   snapshot(): StateSnapshot;
   /** Whether the file of the state has grown since the last call, and has more unused space than the disk has left. */
@@ -129,6 +135,18 @@ export interface TransferStatus {
   readonly sources: readonly { readonly member: MemberNumber; readonly bytes: number }[];
 }
 
+/** Why a replica that needs a snapshot has found none for some seconds. */
+export interface SnapshotProblem {
+  /**
+   * - `no-offer`: no member offers a state. The members lack the commit `indexMin`, or cannot vouch for their states.
+   * - `unfit`: each offered state lacks that commit, or its commit point.
+   * - `too-few`: the members that offer a state may all be Byzantine.
+   * - `different`: enough members offer states, but not the same one.
+   */
+  readonly why: "no-offer" | "unfit" | "too-few" | "different";
+  readonly indexMin: CommitIndex;
+}
+
 export interface Supervisor<T extends Ticket = Ticket>
   extends Omit<
     Runtime<T>,
@@ -157,12 +175,17 @@ export interface Supervisor<T extends Ticket = Ticket>
   /** Defined while this replica copies a state. */
   readonly transfer: TransferStatus | undefined;
 
+  readonly snapshotProblem: SnapshotProblem | undefined;
+
   /** The newest known epoch tolerates less Byzantine stake than `Tuning.byzantineMin`. */
   readonly isTooWeak: boolean;
 
   /** What a peer has reported about its copy of a state in the last seconds. Nothing proves the figures. */
   transferOf(peer: MemberNumber): TransferStatus | undefined;
-  /** The state must be durable. Links may come up at any time afterwards. */
+  /**
+   * The state must be durable. It may be older than the log, or empty; the replica then takes a snapshot if it has to. Links may come
+   * up at any time afterwards.
+   */
   start(start: SupervisorStart): void;
   /** Replaces `submit` on an observer. A reply arrives when the own state includes the command. */
   forward(command: Uint8Array, answer: (result: Forwarded) => void): void;

@@ -38,8 +38,10 @@ import { Follower } from "./epochs/follower.ts";
 import {
   ATTEST,
   ATTESTATION,
+  CHOICE,
   CHUNK_REQUEST,
   CHUNKS,
+  type Claim,
   CONFIRM,
   decodeFrame,
   END_CERTIFICATE,
@@ -73,6 +75,7 @@ import type { ReplyTicket } from "./machine-adapter.ts";
 import type { MarkListener } from "./marks.ts";
 import { ForwardedRequests } from "./observers/forwarded-requests.ts";
 import { AGE_MS_MAX, CURRENT_MS, Observation } from "./observers/observation.ts";
+import { oldestResumable } from "./order/checkpoints.ts";
 import type { Channel, Counters, LogRecord, Read } from "./ports.ts";
 import { createRuntime, HANDOVER_PATIENCE_MS, newCounters } from "./runtime.ts";
 import type { Availability, CommandWriter, Runtime, RuntimeStatus } from "./runtime-interface.ts";
@@ -80,6 +83,7 @@ import type {
   Forwarded,
   Peer,
   Role,
+  SnapshotProblem,
   Supervisor,
   SupervisorOptions,
   SupervisorPorts,
@@ -89,6 +93,7 @@ import type {
 import { replayMs } from "./sync/catch-up.ts";
 import { type Restored, StateReceiver } from "./transfer/state-receiver.ts";
 import { StateSource } from "./transfer/state-source.ts";
+import { encodeTargetRecord, isTargetRecord, restoredPoint } from "./transfer/target-record.ts";
 import type { Need } from "./transfer/target-search.ts";
 
 /**
@@ -98,7 +103,9 @@ import type { Need } from "./transfer/target-search.ts";
 const BEGUN = Uint8Array.of(36);
 
 const provenRoundOf = (records: readonly LogRecord[]): Round =>
-  records.reduce((proven, { bytes, round }) => (bytes[0] === BEGUN[0] ? round : Math.max(proven, round)), 0);
+  records
+    .filter((record) => !isTargetRecord(record))
+    .reduce((proven, { bytes, round }) => (bytes[0] === BEGUN[0] ? round : Math.max(proven, round)), 0);
 
 export function createSupervisor<Reply>(
   options: SupervisorOptions,
@@ -140,6 +147,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #state: "new" | "started" | "stopped" = "new";
   /** The records that the start found, until a runtime takes them. */
   #records: readonly LogRecord[] = [];
+  /** The log of the newest epoch cannot continue from a state that lacks this commit. */
+  #resumableIndex: CommitIndex = 0;
   /** The last epoch in which this replica has taken part with its present log. */
   #lastRunEpoch = -1;
   /** The log has a durable record, or its sync is under way. */
@@ -204,7 +213,15 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       ageMs: () => (this.role === "observer" ? observation.ageMs : serves(this.availability) ? 0 : AGE_MS_MAX),
       relay: () => observation.relay,
     });
-    this.#stateReceiver = new StateReceiver({ ...common, loop, machine, tuning, isBarred, sources: members });
+    this.#stateReceiver = new StateReceiver({
+      ...common,
+      loop,
+      machine,
+      tuning,
+      isBarred,
+      sources: members,
+      keepPoint: (claim, done) => this.keepPoint(claim, done),
+    });
     this.#stateSource = new StateSource({
       ...common,
       loop,
@@ -261,6 +278,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return this.#stateReceiver.status(this.#ports.loop.now());
   }
 
+  get snapshotProblem(): SnapshotProblem | undefined {
+    return this.#stateReceiver.problem;
+  }
+
   transferOf(peer: MemberNumber): TransferStatus | undefined {
     return this.#stateSource.reportOf(peer, this.#ports.loop.now());
   }
@@ -306,10 +327,27 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (this.#records.length > 0) this.#log = "used";
     this.#provenRound = provenRoundOf(this.#records);
     if (recordsOf(this.epoch, this.#records).length > 0) this.#lastRunEpoch = this.epoch.epoch;
+    this.#follower.restoredAt = restoredPoint(this.#records, this.#history.index);
+    this.#checkResumable();
     this.#state = "started";
     this.#stateReceiver.start(this.#ports.loop.now());
     this.#findPlace();
     this.#turn();
+  }
+
+  /**
+   * A replica whose state was corrupt starts with an empty one, which its log may not reach back to. The log still has its votes,
+   * so the replica needs no recovery. It waits for a snapshot from which the log can continue, and only then runs the epoch.
+   */
+  #checkResumable(): void {
+    const { epoch } = this;
+    const log = logOf(epoch, this.#ports.log, () => undefined);
+    const limits = { gcDepth: this.#options.rules.gcDepth, members: epoch.members.length };
+    this.#resumableIndex = oldestResumable(recordsOf(epoch, this.#records), log, limits);
+    const { index, membership } = this.#history;
+    if (index >= this.#resumableIndex || membership.epoch > epoch.epoch || this.isStateDiscarded) return;
+    this.#mark("state-behind-log", { commit: index, needed: this.#resumableIndex });
+    this.#follower.discardState();
   }
 
   stop(): void {
@@ -490,6 +528,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         this.#supply(from, frame, now);
         break;
       case TARGET_REQUEST:
+      case CHOICE:
       case PAGE_REQUEST:
       case CHUNK_REQUEST:
       case RELEASE:
@@ -812,6 +851,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#findPlace();
     if (runtime !== undefined) this.#stopRuntime(runtime, epoch, self!, wasServing && this.role === "member");
     else if (this.role !== "member") this.#handover.refuse();
+    this.#checkResumable();
     this.#plan();
     return true;
   }
@@ -852,7 +892,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     } else if (this.#isLogUsed() && this.#limitProof()) {
       if (!this.#stateReceiver.isCopying) follower.run(now, until);
       else follower.pause();
-      const restored = this.#runTransfer(follower.needsState, { indexMin: follower.index + 1, needsPoint: false }, now);
+      const indexMin = Math.max(follower.index + 1, this.#resumableIndex);
+      const restored = this.#runTransfer(follower.needsState, { indexMin, needsPoint: this.role === "member" }, now);
       if (restored !== undefined) follower.restored(restored.claim, restored.epoch.epoch, restored.sources[0], now);
       // A source without a quorum has no newer commit, but the cluster may have many.
       if (isEndless && follower.isCaughtUp && now - follower.currentAt < CURRENT_MS) this.#askForSeat(now);
@@ -896,6 +937,16 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#flushedIndex = Math.min(this.#flushedIndex, restored.claim.last - 1);
     this.#plan();
     return restored;
+  }
+
+  /** Makes the commit point of a snapshot durable. target-record.ts gives the reason. */
+  keepPoint(claim: Claim, done: () => void): void {
+    const { log } = this.#ports;
+    log.append(firstRoundOf(this.epoch), encodeTargetRecord(claim));
+    log.sync(() => {
+      done();
+      this.#plan();
+    });
   }
 
   /** The runtime continues during the copy, and keeps its own blocks, its log and its signing records. */

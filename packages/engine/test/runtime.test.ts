@@ -1,7 +1,7 @@
 // The order in which the runtime may act, on ports that are driven by hand.
 import { expect, it } from "vitest";
 import { decodeMessage, END, encodeMessage, GONE, HEADS, MORE, WANT } from "../src/messages.ts";
-import { firstCheckpoint } from "../src/order/checkpoints.ts";
+import { decodeCheckpoint } from "../src/order/checkpoints.ts";
 import { ManualReplica } from "./manual-replica.ts";
 
 it("a single member applies a command when its block is durable, not before", () => {
@@ -45,7 +45,8 @@ it("a member makes a checkpoint after 64 MiB of blocks", () => {
     replica.turn();
     replica.finishSync();
   }
-  expect(Math.floor((firstCheckpoint(replica.records) * command.length) / 2 ** 20)).toBe(64);
+  const [first] = replica.records.flatMap(({ bytes }) => decodeCheckpoint(bytes, 1) ?? []);
+  expect(Math.floor((first!.point.index * command.length) / 2 ** 20)).toBe(64);
 });
 
 /** Two of three members, which are linked and ready. */

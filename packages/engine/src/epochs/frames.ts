@@ -35,6 +35,7 @@ export const CHUNK_REQUEST = 34;
 export const CHUNKS = 35;
 export const RELEASE = 36;
 export const PROGRESS = 37;
+export const CHOICE = 38;
 
 export const isSupervisorFrame = (frame: Uint8Array): boolean => frame[0]! >= POSITION;
 
@@ -145,7 +146,7 @@ export type Frame =
       readonly kind: typeof TARGET_REQUEST;
       readonly id: number;
       readonly indexMin: CommitIndex;
-      /** The source pins its state when log time or the index passes a multiple of this number, or after so many idle milliseconds. */
+      /** The source pins its state each time that log time or the index passes a multiple of this number, and after this many idle milliseconds. */
       readonly step: number;
       /** The receiver prefers the state that the source has pinned for it before. */
       readonly resumes: boolean;
@@ -160,6 +161,8 @@ export type Frame =
     }
   /** The sender offers no state, or has closed its snapshot. */
   | { readonly kind: typeof NO_TARGET; readonly id: number }
+  /** The receiver copies the offered state with this last commit. The source closes the other states, and offers no further one. */
+  | { readonly kind: typeof CHOICE; readonly id: number; readonly last: CommitIndex }
   | { readonly kind: typeof PAGE_REQUEST; readonly id: number; readonly from: Place; readonly chunkBytes: number }
   | {
       readonly kind: typeof PAGE;
@@ -192,6 +195,8 @@ const KEY_BYTES_MAX = 2048;
 export const LATER_CLAIMS_MAX = 255;
 export const STEP_MIN = 128;
 export const STEP_MAX = 4096;
+/** A source keeps this many states for one request: the first one that it has offered, and the newest ones. */
+export const OFFERS_MAX = 4;
 export const PAGE_CHUNKS = 64;
 /** Of one request for chunks. */
 export const REQUESTED_BYTES_MAX: number = 1024 * 1024;
@@ -272,6 +277,7 @@ type TransferKind =
   | typeof TARGET_REQUEST
   | typeof TARGET
   | typeof NO_TARGET
+  | typeof CHOICE
   | typeof PAGE_REQUEST
   | typeof PAGE
   | typeof CHUNK_REQUEST
@@ -296,6 +302,9 @@ function writeTransferFrame(writer: Writer, frame: FrameOf<TransferKind>): void 
       writer.sized(frame.signature);
       break;
     case NO_TARGET:
+      break;
+    case CHOICE:
+      writer.varint(frame.last);
       break;
     case PAGE_REQUEST:
     case CHUNK_REQUEST:
@@ -416,6 +425,8 @@ function readTransferFrame(reader: Reader, kind: number): FrameOf<TransferKind> 
       return { kind, id, claim: readClaim(reader), isHeld: reader.flag(), signature: reader.sized(SIGNATURE_BYTES) };
     case NO_TARGET:
       return { kind, id };
+    case CHOICE:
+      return { kind, id, last: reader.varint() };
     case PAGE_REQUEST:
       return { kind, id, from: place(), chunkBytes: size() };
     case PAGE:

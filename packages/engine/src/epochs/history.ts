@@ -281,7 +281,7 @@ export function encodePoint({ epoch, point }: EpochPoint): Uint8Array {
 }
 
 /** Reads the point of an attested claim. */
-export function pointOf({ point }: Claim): EpochPoint | undefined {
+export function pointOf({ point }: Pick<Claim, "point">): EpochPoint | undefined {
   if (point.length === 0) return undefined;
   const reader = new Reader(point);
   return { epoch: reader.varint(), point: readPoint(reader, reader.varint()) };

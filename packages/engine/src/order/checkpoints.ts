@@ -34,16 +34,21 @@ export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint
   return reader.failure === undefined ? checkpoint : undefined;
 }
 
-/** The commit of the first checkpoint in these records; `Infinity` if there is none. */
-export function firstCheckpoint(records: Iterable<LogRecord>): CommitIndex {
-  for (const { bytes } of records) {
-    const reader = new Reader(bytes);
-    if (reader.byte() !== CHECKPOINT_KIND) continue;
-    // The rest of the record depends on the committee of its epoch.
-    const [, , index] = [reader.round(), reader.round(), reader.varint()];
-    return index;
-  }
-  return Number.POSITIVE_INFINITY;
+/**
+ * The oldest commit from which the log of an epoch can continue: a checkpoint whose blocks the log still has. It is 0 if the log has
+ * all blocks of the epoch, and `Infinity` if the log has deleted all its checkpoints of the epoch.
+ */
+export function oldestResumable(
+  records: readonly LogRecord[],
+  log: Pick<Log, "find">,
+  { gcDepth, members }: { readonly gcDepth: Round; readonly members: number },
+): CommitIndex {
+  const checkpoints = records.flatMap(({ bytes }) => decodeCheckpoint(bytes, members) ?? []);
+  const gapRound = checkpoints.at(-1)?.gapRound ?? 0;
+  const hasBlocksAbove = (round: Round): boolean => round >= gapRound && log.find(round) !== undefined;
+  if (hasBlocksAbove(0)) return 0;
+  const oldest = checkpoints.find(({ point }) => hasBlocksAbove(Math.max(0, point.round - gcDepth)));
+  return oldest?.point.index ?? Number.POSITIVE_INFINITY;
 }
 
 interface Kept {

@@ -5,11 +5,11 @@
 //
 // The old state stays in use until the new one is complete. A false, slow or silent source costs only time.
 import type { MemberNumber, Millis } from "@quorate/core";
-import { CHUNKS, NO_TARGET, PAGE, PROGRESS } from "../epochs/frames.ts";
+import { CHUNKS, type Claim, NO_TARGET, PAGE, PROGRESS } from "../epochs/frames.ts";
 import type { History } from "../epochs/history.ts";
 import type { Tuning } from "../options.ts";
 import type { StateSnapshot, Ticket } from "../ports.ts";
-import type { SupervisedMachine, TransferStatus } from "../supervisor-interface.ts";
+import type { SnapshotProblem, SupervisedMachine, TransferStatus } from "../supervisor-interface.ts";
 import { type CopyPorts, StateCopy, type Supply } from "./state-copy.ts";
 import { type Answer, type Need, type SearchPorts, type Target, TargetSearch } from "./target-search.ts";
 
@@ -28,6 +28,8 @@ interface ReceiverPorts<T extends Ticket> extends SearchPorts, CopyPorts {
   readonly history: History<T>;
   readonly machine: SupervisedMachine<T>;
   readonly tuning: Tuning;
+  /** Makes the commit point of the claim durable in the log. `done` may run before this returns. */
+  keepPoint(claim: Claim, done: () => void): void;
 }
 
 export interface Restored extends Target {
@@ -38,6 +40,8 @@ export class StateReceiver<T extends Ticket> {
   readonly #ports: ReceiverPorts<T>;
   readonly #search: TargetSearch;
   #copy: StateCopy | undefined;
+  /** Defined when the copy is complete. The state is replaced only after its commit point is durable. */
+  #point: { isDurable: boolean } | undefined;
   /** Only one source speaks for the manifest. */
   #isSingle = false;
   /** Defined if all sources of the copy may be Byzantine: when their time is over. */
@@ -62,6 +66,10 @@ export class StateReceiver<T extends Ticket> {
 
   get isActive(): boolean {
     return this.#search.isActive;
+  }
+
+  get problem(): SnapshotProblem | undefined {
+    return this.#search.problem;
   }
 
   status(now: Millis): TransferStatus | undefined {
@@ -89,6 +97,7 @@ export class StateReceiver<T extends Ticket> {
   }
 
   linkUp(member: MemberNumber): void {
+    this.#search.linkUp(member);
     this.#copy?.linkUp(member);
   }
 
@@ -119,8 +128,9 @@ export class StateReceiver<T extends Ticket> {
       return undefined;
     }
     if (target.epoch === this.#ports.ends.epoch) this.#search.askOthers();
-    const isLate = this.isLate(copy, now);
-    const progress = isLate || (this.#isSingle && this.#search.hasHonestOffers) ? "stuck" : copy.run(now);
+    const isLate = this.#point === undefined && this.isLate(copy, now);
+    const progress = this.#advance(copy, isLate, now);
+    if (progress === "syncing") return undefined;
     if (progress === "copying") {
       if (now >= this.#reportAt) this.#report(copy, now);
       this.wakeAt = Math.min(copy.wakeAt, this.#reportAt);
@@ -150,6 +160,20 @@ export class StateReceiver<T extends Ticket> {
     if (progress === "complete") this.#dropLeftover();
     this.wakeAt = this.#pauseUntil = now + (progress === "stuck" ? 0 : PAUSE_MS);
     return undefined;
+  }
+
+  #advance(copy: StateCopy, isLate: boolean, now: Millis): "copying" | "syncing" | "complete" | "stuck" {
+    if (this.#point === undefined) {
+      const progress = isLate || (this.#isSingle && this.#search.hasHonestOffers) ? "stuck" : copy.run(now);
+      const { claim } = copy.options.target;
+      if (progress !== "complete" || claim.point.length === 0) return progress;
+      const point = { isDurable: false };
+      this.#point = point;
+      this.#ports.keepPoint(claim, () => {
+        point.isDurable = true;
+      });
+    }
+    return this.#point.isDurable ? "complete" : "syncing";
   }
 
   /** The newest epoch counts, because a source may have become Byzantine since the choice of the target. */
@@ -203,7 +227,7 @@ export class StateReceiver<T extends Ticket> {
 
   #endCopy(): void {
     for (const local of this.#copy?.options.locals ?? []) local.close();
-    this.#copy = this.#doubtfulUntil = undefined;
+    this.#copy = this.#point = this.#doubtfulUntil = undefined;
   }
 
   #dropLeftover(): void {

@@ -1,6 +1,9 @@
 // Supplies states to other replicas. Each receiver has at most one lease: a pinned snapshot, and for a member the blocks since then.
 //
-//   waiting for the next step of the log ──► serving pages and chunks ──► released: keeps only the blocks ──► ended
+//   offering a state at each step of the log ──► serving the chosen state ──► released: keeps only the blocks ──► ended
+//
+// A source offers states until the receiver has chosen one. A single offer would depend on the moment at which the request arrives,
+// and a Byzantine member can time the commits so that honest members never have the same state at that moment.
 //
 // A lease outlives its link, so that a receiver can continue after its own restart. Only progress extends a lease.
 // The source cannot check reported progress, so the bytes that it has read also limit the lease.
@@ -8,12 +11,14 @@ import type { CommitIndex, MemberNumber, Millis } from "@quorate/core";
 import { TimeBudget } from "../budget.ts";
 import type { CollectorPorts } from "../epochs/attestations.ts";
 import {
+  CHOICE,
   CHUNK_REQUEST,
   CHUNKS,
   type Claim,
   type FrameOf,
   type ListedChunk,
   NO_TARGET,
+  OFFERS_MAX,
   PAGE,
   PAGE_CHUNKS,
   type PAGE_REQUEST,
@@ -51,13 +56,18 @@ const BURST_MS: Millis = 2;
 const NO_BYTES = new Uint8Array(0);
 
 export type StateRequest = FrameOf<
-  typeof TARGET_REQUEST | typeof PAGE_REQUEST | typeof CHUNK_REQUEST | typeof RELEASE | typeof PROGRESS
+  typeof TARGET_REQUEST | typeof CHOICE | typeof PAGE_REQUEST | typeof CHUNK_REQUEST | typeof RELEASE | typeof PROGRESS
 >;
 
 interface Cursor {
   readonly reader: SnapshotReader;
   /** A read is progress if it begins here or later. Undefined after the last byte. */
   reached: Place | undefined;
+}
+
+interface Pinned {
+  readonly claim: Claim;
+  readonly snapshot: StateSnapshot;
 }
 
 interface Opened {
@@ -72,7 +82,10 @@ interface Opened {
 
 interface Lease {
   id: number;
-  readonly claim: Claim;
+  /** The chosen state. Until the choice, the first offered one. */
+  claim: Claim;
+  /** Until the choice: the newest of the further offered states. */
+  readonly later: Pinned[];
   /** The epoch in which this replica has vouched for the state. */
   readonly epoch: number;
   readonly openedAt: Millis;
@@ -100,6 +113,7 @@ interface SourcePorts<T extends Ticket> extends CollectorPorts {
 
 export class StateSource<T extends Ticket> {
   readonly #ports: SourcePorts<T>;
+  /** The requests for which this replica still offers states. */
   readonly #waiting = new Map<MemberNumber, FrameOf<typeof TARGET_REQUEST>>();
   /** The lease that was served last comes last. */
   readonly #leases = new Map<MemberNumber, Lease>();
@@ -143,6 +157,8 @@ export class StateSource<T extends Ticket> {
     else if (request.kind === PROGRESS) {
       this.#reports.set(from, { status: request.status, at: now });
       if (opened !== undefined) this.#noteProgress(lease!, opened.send, request.place, now);
+    } else if (request.kind === CHOICE) {
+      if (opened !== undefined) this.#choose(from, lease!, request.last);
     } else if (opened === undefined) this.#ports.send(from, { kind: NO_TARGET, id: request.id });
     else if (request.kind !== CHUNK_REQUEST) opened.page = { ...request, chunks: [] };
     else if (opened.requests.length < REQUESTS_MAX) opened.requests.push(request);
@@ -183,7 +199,7 @@ export class StateSource<T extends Ticket> {
       const { step } = request;
       // Log time may stand still.
       const isStep = Math.floor(time / step) > Math.floor(timeBefore / step) || index % step === 0;
-      if (isStep && now >= (this.#allowedAt.get(peer) ?? now)) this.#open(peer, request, at, now);
+      if (isStep && now >= (this.#allowedAt.get(peer) ?? now)) this.#pin(peer, request, at, now);
     }
   }
 
@@ -192,9 +208,10 @@ export class StateSource<T extends Ticket> {
     this.wakeAt = Number.POSITIVE_INFINITY;
     this.#expire(now);
     for (const [peer, request] of this.#waiting) {
+      if (history.index <= this.#lastOffered(peer)) continue;
       // If the cluster needs the receiver for a quorum, no further commit comes.
       const stillAt = Math.max(history.appliedAt + request.step, this.#allowedAt.get(peer) ?? now);
-      if (this.#isDue(stillAt, now) && history.partial === undefined) this.#open(peer, request, at(), now);
+      if (this.#isDue(stillAt, now) && history.partial === undefined) this.#pin(peer, request, at(), now);
     }
     for (const [peer, lease] of this.#leases) {
       this.#isDue(lease.until, now);
@@ -203,6 +220,16 @@ export class StateSource<T extends Ticket> {
       this.wakeAt = now;
       return;
     }
+  }
+
+  #lastOffered(peer: MemberNumber): CommitIndex {
+    const lease = this.#leases.get(peer);
+    return (lease?.later.at(-1) ?? lease)?.claim.last ?? -1;
+  }
+
+  /** Whether the source goes on offering states after its first offer. */
+  get offersAgain(): boolean {
+    return true;
   }
 
   #isDue(at: Millis, now: Millis): boolean {
@@ -220,7 +247,7 @@ export class StateSource<T extends Ticket> {
       const isOverBudget = this.logBytes > lease.logBytesMax;
       if (isOverBudget) mark("snapshot-expired", { member: peer, commit: lease.claim.last });
       if (now < lease.until && !isOverBudget && mayServe(peer)) continue;
-      if (hasRequests(lease)) send(peer, { kind: NO_TARGET, id: lease.id });
+      if (hasRequests(lease) || this.#waiting.has(peer)) send(peer, { kind: NO_TARGET, id: lease.id });
       this.#end(peer);
     }
   }
@@ -231,8 +258,28 @@ export class StateSource<T extends Ticket> {
   }
 
   #end(peer: MemberNumber): void {
-    this.#leases.get(peer)?.opened?.snapshot.close();
+    const lease = this.#leases.get(peer);
+    if (lease === undefined) return;
+    this.#stopOffering(peer, lease);
+    lease.opened?.snapshot.close();
     this.#leases.delete(peer);
+  }
+
+  #stopOffering(peer: MemberNumber, { later }: Lease): void {
+    this.#waiting.delete(peer);
+    for (const { snapshot } of later.splice(0)) snapshot.close();
+  }
+
+  #choose(peer: MemberNumber, lease: Lease, last: CommitIndex): void {
+    const at = lease.later.findIndex(({ claim }) => claim.last === last);
+    if (at >= 0) {
+      const { claim, snapshot } = lease.later.splice(at, 1)[0]!;
+      lease.opened!.snapshot.close();
+      lease.opened = openedOf(snapshot);
+      lease.claim = claim;
+    }
+    if (lease.claim.last === last) this.#stopOffering(peer, lease);
+    else this.#revoke(peer);
   }
 
   #release(peer: MemberNumber, { id, keepsLog }: FrameOf<typeof RELEASE>, now: Millis): void {
@@ -240,6 +287,7 @@ export class StateSource<T extends Ticket> {
     if (this.#waiting.get(peer)?.id === id) this.#waiting.delete(peer);
     const lease = this.#leases.get(peer);
     if (lease?.id !== id || lease.opened === undefined) return;
+    this.#stopOffering(peer, lease);
     lease.opened.snapshot.close();
     lease.opened = undefined;
     lease.until = now + replayMs(now - lease.openedAt);
@@ -250,13 +298,19 @@ export class StateSource<T extends Ticket> {
     const { ends, history, mayServe, send } = this.#ports;
     const { id, indexMin, resumes } = request;
     const held = this.#leases.get(peer);
+    // The receiver repeats a request whose offers it still needs.
+    if (held !== undefined && this.#waiting.get(peer)?.id === id) {
+      extend(held, now);
+      return;
+    }
     this.#waiting.delete(peer);
     if (resumes && held?.opened !== undefined && held.epoch === ends.epoch.epoch && held.claim.last >= indexMin) {
       held.id = id;
+      this.#stopOffering(peer, held);
       forgetRequests(held.opened);
       // The receiver begins again with the first page, and that must count as progress.
       if (held.resumptions++ < RESUMPTIONS_MAX) held.opened.scan.reached = held.opened.send.reached = FIRST_PLACE;
-      this.#offer(peer, id, held.claim, true, now);
+      if (!this.#offer(peer, id, held.claim, true, now)) send(peer, { kind: NO_TARGET, id });
       return;
     }
     this.#end(peer);
@@ -264,38 +318,41 @@ export class StateSource<T extends Ticket> {
     else send(peer, { kind: NO_TARGET, id });
   }
 
-  /** Returns whether this replica may vouch for the state. If not, it refuses the request. */
+  /** Returns whether this replica may vouch for the state, and has offered it. */
   #offer(peer: MemberNumber, id: number, claim: Claim, isHeld: boolean, now: Millis): boolean {
     const { ends, keys, mayServe, send, sign } = this.#ports;
     const isOfEpoch = claim.last > ends.epoch.start;
     const signature = isOfEpoch ? sign(targetStatement(keys, ends.epoch.epoch, claim, id)) : undefined;
     const mayOffer = mayServe(peer) && (signature !== undefined || isEndState(ends, claim));
     const isOffered = mayOffer && (isHeld || this.#isMember(peer) || this.#admission.admits(peer, now));
-    send(
-      peer,
-      isOffered ? { kind: TARGET, id, claim, isHeld, signature: signature ?? NO_BYTES } : { kind: NO_TARGET, id },
-    );
+    if (isOffered) send(peer, { kind: TARGET, id, claim, isHeld, signature: signature ?? NO_BYTES });
     return isOffered;
   }
 
-  #open(peer: MemberNumber, { id }: FrameOf<typeof TARGET_REQUEST>, at: EpochPoint | undefined, now: Millis): void {
-    const { ends, history, machine, mark, tuning } = this.#ports;
+  /** Offers the present state, and keeps a snapshot of it. */
+  #pin(peer: MemberNumber, { id }: FrameOf<typeof TARGET_REQUEST>, at: EpochPoint | undefined, now: Millis): void {
+    const { ends, history, machine, mark, send, tuning } = this.#ports;
     const { epoch, start } = ends.epoch;
+    const lease = this.#leases.get(peer);
     const earliest = now - SNAPSHOT_BURST_MS;
-    this.#waiting.delete(peer);
     this.#allowedAt.set(peer, Math.max(earliest, this.#allowedAt.get(peer) ?? earliest) + SNAPSHOT_EVERY_MS);
     const claim = history.stateClaim(history.index === start ? undefined : at);
-    if (!this.#offer(peer, id, claim, false, now)) return;
+    // All states of a lease belong to one epoch. The receiver may have chosen one of them, so a later failure refuses nothing.
+    if ((lease !== undefined && lease.epoch !== epoch) || !this.#offer(peer, id, claim, false, now)) {
+      this.#waiting.delete(peer);
+      if (lease === undefined) send(peer, { kind: NO_TARGET, id });
+      return;
+    }
     const snapshot = machine.snapshot();
-    const cursor = (): Cursor => ({ reader: new SnapshotReader(snapshot), reached: FIRST_PLACE });
-    const opened = { snapshot, scan: cursor(), send: cursor(), page: undefined, requests: [], isPageNext: true };
-    const limits = {
-      until: now + replayMs(0),
-      readBytes: 0,
-      logBytesMax: this.logBytes + tuning.retainedBytesMax,
-    };
-    this.#leases.set(peer, { id, claim, epoch, openedAt: now, opened, resumptions: 0, ...limits });
     mark("snapshot-served", { member: peer, commit: claim.last });
+    if (!this.offersAgain) this.#waiting.delete(peer);
+    if (lease !== undefined) {
+      if (lease.later.push({ claim, snapshot }) === OFFERS_MAX) lease.later.shift()!.snapshot.close();
+      return;
+    }
+    const limits = { until: now + replayMs(0), readBytes: 0, logBytesMax: this.logBytes + tuning.retainedBytesMax };
+    const opened = openedOf(snapshot);
+    this.#leases.set(peer, { id, claim, later: [], epoch, openedAt: now, opened, resumptions: 0, ...limits });
   }
 
   /** Does one unit of work. The source then rests for as long as the work took, and keeps to its rate. */
@@ -354,6 +411,11 @@ export class StateSource<T extends Ticket> {
     cursor.reached = place;
     extend(lease, now);
   }
+}
+
+function openedOf(snapshot: StateSnapshot): Opened {
+  const cursor = (): Cursor => ({ reader: new SnapshotReader(snapshot), reached: FIRST_PLACE });
+  return { snapshot, scan: cursor(), send: cursor(), page: undefined, requests: [], isPageNext: true };
 }
 
 const hasRequests = ({ opened }: Lease): boolean =>

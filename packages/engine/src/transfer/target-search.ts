@@ -1,7 +1,10 @@
 // Chooses the state that a replica copies: the newest one that more than f stake offers in answer to the same request.
 //
 // An honest member offers its present state, and keeps the later blocks. So no member can make the replica take an old state.
-// Members pin a state when the log passes a multiple of a step. If they pin different states, the search doubles the step.
+// Members offer a state each time that the log passes a multiple of a step, and each time that it stands still for a step. Honest
+// members apply the same commits, so they soon offer the same state, whenever each of them got the request. If a member lags by
+// more than the offers that the others keep, the search doubles the step. At the longest step the request stays open, because
+// a Byzantine member could otherwise place each step between two requests.
 import {
   type CommitIndex,
   concatBytes,
@@ -14,10 +17,12 @@ import {
 import { statementOf } from "../epochs/attestations.ts";
 import { type Ends, stakeOf } from "../epochs/ends.ts";
 import {
+  CHOICE,
   type Claim,
   type Frame,
   type FrameOf,
   NO_TARGET,
+  OFFERS_MAX,
   RELEASE,
   STEP_MAX,
   STEP_MIN,
@@ -25,7 +30,7 @@ import {
   TARGET_REQUEST,
 } from "../epochs/frames.ts";
 import type { MarkListener } from "../marks.ts";
-import type { Keys } from "../supervisor-interface.ts";
+import type { Keys, SnapshotProblem } from "../supervisor-interface.ts";
 
 /** A request without enough answers is repeated after this time. */
 const SILENCE_MS: Millis = 5000;
@@ -34,13 +39,17 @@ const PAUSE_MS_MAX: Millis = 1000;
 const PAUSE_MS_MIN: Millis = 16;
 /** From this step on, the search accepts few signers, because a Byzantine member can differ for ever. */
 const FEW_SIGNERS_STEP = 4 * STEP_MIN;
+/** An honest member makes fewer offers before the request is repeated. Each one costs the check of a signature. */
+const CHECKS_MAX = 64;
+/** After this time without a target, the search reports the reason. */
+const PROBLEM_MS: Millis = 5000;
 
 export type Answer = FrameOf<typeof TARGET | typeof NO_TARGET>;
 
 /** The states that would help a replica. */
 export interface Need {
   readonly indexMin: CommitIndex;
-  /** A runtime can continue only from a commit point. */
+  /** A member can continue only from a commit point, or from the last state of an epoch. */
   readonly needsPoint: boolean;
 }
 
@@ -74,15 +83,20 @@ interface Offer {
 interface Request {
   readonly frame: FrameOf<typeof TARGET_REQUEST>;
   readonly epoch: Epoch;
-  readonly askedAt: Millis;
-  readonly answers: Map<MemberNumber, Offer | "open" | "refused">;
+  askedAt: Millis;
+  /** The states that each member keeps, oldest first. The list is empty until the member has answered. */
+  readonly answers: Map<MemberNumber, Offer[] | "refused">;
+  /** The number of offers of each member since `askedAt`. */
+  readonly checks: Map<MemberNumber, number>;
   /** The members that have offered any state. */
   readonly offerers: MemberNumber[];
   /** Slower members are not awaited after this time. */
   endsAt: Millis | undefined;
-  /** The name of the chosen offer. */
-  chosen: string | undefined;
+  chosen: Offer | undefined;
 }
+
+/** An offer that fits the need, and its member. */
+type Signed = readonly [MemberNumber, Offer];
 
 export function targetStatement(keys: Keys, epoch: number, claim: Claim, id: number): Uint8Array {
   return concatBytes([encodeUtf8(`quorate target 1\0${id}\0`), statementOf(keys, epoch, claim)]);
@@ -98,6 +112,8 @@ export class TargetSearch {
   #lastId = 0;
   #step = STEP_MIN;
   #pauseMs = PAUSE_MS_MIN;
+  #beganAt: Millis = 0;
+  problem: SnapshotProblem | undefined;
   /** Asks for the state that the members still hold for this replica, of which it has a part. */
   resumes = false;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
@@ -113,7 +129,7 @@ export class TargetSearch {
   /** Whether the honest members that have answered can prove a target without any other member. */
   get hasHonestOffers(): boolean {
     const { epoch, offerers } = this.#request!;
-    return stakeOf(epoch, offerers) > 2 * epoch.fault.byzantine;
+    return hasHonestProof(epoch, offerers);
   }
 
   /** Call it until it returns a target. */
@@ -123,7 +139,7 @@ export class TargetSearch {
     const request = this.#request;
     if (request === undefined) return undefined;
     this.askOthers();
-    const offers = [...request.answers].filter((entry): entry is [MemberNumber, Offer] => fits(entry[1], need));
+    const offers = this.#fitting(request, need);
     const isEnough = this.isHonest(
       request.epoch,
       offers.map(([member]) => member),
@@ -131,20 +147,29 @@ export class TargetSearch {
     const best = this.#best(request, offers);
     if (isEnough || best !== undefined)
       request.endsAt ??= now + this.patienceMs(now - request.askedAt, request.frame.step);
-    const isAnswered = ![...request.answers.values()].includes("open");
-    const endsAt = isAnswered
-      ? request.askedAt + this.#pauseMs
-      : (request.endsAt ?? request.askedAt + request.frame.step + SILENCE_MS);
-    if (best !== undefined && (isAnswered || now >= endsAt) && !this.#lacksSigners(request, best))
+    const isAnswered = ![...request.answers.values()].some(isOpen);
+    const waitMs = isAnswered ? this.#pauseMs : request.frame.step + SILENCE_MS;
+    const endsAt = request.endsAt ?? request.askedAt + waitMs;
+    if (best !== undefined && (isAnswered || now >= endsAt) && !this.#lacksSigners(request, offers, best))
       return this.#choose(request, best);
     if (now < endsAt) this.wakeAt = endsAt;
     else {
-      if (isEnough) this.widen();
+      const unfit = request.offerers.length > 0 ? "unfit" : "no-offer";
+      this.#report(isEnough ? "different" : offers.length > 0 ? "too-few" : unfit, need, now);
       this.#pauseMs = Math.min(PAUSE_MS_MAX, 2 * this.#pauseMs);
-      this.#begin(now, need);
+      if (isEnough && this.staysOpen(request.frame)) this.#repeat(request, now);
+      else {
+        if (isEnough) this.widen();
+        this.#begin(now, need);
+      }
       this.wakeAt = now;
     }
     return undefined;
+  }
+
+  /** Whether a request with different offers continues, so that no step falls between two requests. */
+  staysOpen({ resumes, step }: Request["frame"]): boolean {
+    return step === STEP_MAX && !resumes;
   }
 
   /** Sends the request to the sources that have not got it. */
@@ -152,7 +177,7 @@ export class TargetSearch {
     const { answers, frame } = this.#request!;
     for (const member of this.#ports.sources()) {
       if (answers.has(member)) continue;
-      answers.set(member, "open");
+      answers.set(member, []);
       this.#ports.send(member, frame);
     }
   }
@@ -160,18 +185,32 @@ export class TargetSearch {
   /** Returns whether the member is a further source of the chosen target. */
   received(from: MemberNumber, answer: Answer): boolean {
     const request = this.#request;
-    if (request?.frame.id !== answer.id || request.answers.get(from) !== "open") return false;
+    const offers = request?.answers.get(from);
+    if (request?.frame.id !== answer.id || offers === undefined || offers === "refused") return false;
+    const { answers, checks, chosen, offerers } = request;
+    const count = (checks.get(from) ?? 0) + 1;
+    if ((chosen !== undefined && offers.length > 0) || count > CHECKS_MAX) return false;
+    checks.set(from, count);
     const offer = answer.kind === NO_TARGET ? "refused" : this.#check(from, answer, request);
-    request.answers.set(from, offer);
-    if (offer !== "refused") request.offerers.push(from);
-    if (request.chosen === undefined || offer === "refused") return false;
-    if (offer.name !== request.chosen) this.#release(from, false);
-    return offer.name === request.chosen;
+    if (offer === "refused") {
+      answers.set(from, offer);
+      return false;
+    }
+    if (!offerers.includes(from)) offerers.push(from);
+    if (offers.push(offer) > OFFERS_MAX) offers.splice(1, 1);
+    return chosen !== undefined && this.#announceChoice(from);
+  }
+
+  /** The last link may have lost the choice. */
+  linkUp(member: MemberNumber): void {
+    const offers = this.#request?.answers.get(member);
+    if (this.#request?.chosen !== undefined && offers !== undefined && offers !== "refused" && !isOpen(offers))
+      this.#announceChoice(member);
   }
 
   linkDown(member: MemberNumber): void {
     const request = this.#request;
-    if (request?.chosen === undefined || request.answers.get(member) === "open") request?.answers.delete(member);
+    if (request?.chosen === undefined || isOpen(request.answers.get(member))) request?.answers.delete(member);
   }
 
   /** Makes it more likely that all honest members pin the same state, and that the search awaits them. */
@@ -184,7 +223,7 @@ export class TargetSearch {
   end(keepers: readonly MemberNumber[] = []): void {
     for (const [member, answer] of this.#request?.answers ?? [])
       if (answer !== "refused") this.#release(member, keepers.includes(member));
-    this.#request = undefined;
+    this.#request = this.problem = undefined;
     this.#pauseMs = PAUSE_MS_MIN;
     this.wakeAt = Number.POSITIVE_INFINITY;
   }
@@ -207,6 +246,7 @@ export class TargetSearch {
     const { ends, mark, sources } = this.#ports;
     if (this.#request === undefined) {
       if (sources().length === 0) return;
+      this.#beganAt = now;
       mark("snapshot-requested", { commit: indexMin });
     }
     const frame = {
@@ -221,10 +261,27 @@ export class TargetSearch {
       epoch: ends.epoch,
       askedAt: now,
       answers: new Map(),
+      checks: new Map(),
       offerers: [],
       endsAt: undefined,
       chosen: undefined,
     };
+  }
+
+  /** Keeps the offers. The members extend their leases, and those that have refused get another chance. */
+  #repeat(request: Request, now: Millis): void {
+    request.askedAt = now;
+    request.endsAt = undefined;
+    request.checks.clear();
+    for (const [member, answer] of request.answers)
+      if (answer === "refused") request.answers.delete(member);
+      else this.#ports.send(member, request.frame);
+  }
+
+  #report(why: SnapshotProblem["why"], { indexMin }: Need, now: Millis): void {
+    if (now < this.#beganAt + PROBLEM_MS) return;
+    if (why !== this.problem?.why) this.#ports.mark("snapshot-unavailable", { why, commit: indexMin });
+    this.problem = { why, indexMin };
   }
 
   #check(
@@ -243,45 +300,61 @@ export class TargetSearch {
     return "refused";
   }
 
-  /** Of the proven offers: one that an honest member has held since an earlier request, or else the newest one. */
-  #best({ epoch, frame }: Request, offers: readonly (readonly [MemberNumber, Offer])[]): Offer | undefined {
-    const isBacked = ({ name }: Offer, onlyHeld: boolean): boolean =>
-      this.isHonest(
-        epoch,
-        offers.filter(([, other]) => other.name === name && (other.isHeld || !onlyHeld)).map(([member]) => member),
-      );
+  #fitting({ answers }: Request, { indexMin, needsPoint }: Need): readonly Signed[] {
+    const fits = ({ claim }: Offer): boolean =>
+      claim.last >= indexMin && (!needsPoint || claim.point.length > 0 || isEndState(this.#ports.ends, claim));
+    return [...answers].flatMap(([member, offers]) =>
+      offers === "refused" ? [] : offers.filter(fits).map((offer) => [member, offer] as const),
+    );
+  }
+
+  /**
+   * Of the proven offers: one that an honest member has held since an earlier request, or else the newest one that needs no
+   * Byzantine source, or else the newest one.
+   */
+  #best({ epoch, frame }: Request, offers: readonly Signed[]): Offer | undefined {
+    const held = offers.filter(([, { isHeld }]) => isHeld);
+    const isEndProof = ({ claim }: Offer): boolean => !this.hasHonestOffers && isEndState(this.#ports.ends, claim);
     const proven = offers
       .map(([, offer]) => offer)
-      .filter((offer) => isBacked(offer, false) || (!this.hasHonestOffers && isEndState(this.#ports.ends, offer.claim)))
+      .filter((offer) => this.isHonest(epoch, signersOf(offers, offer)) || isEndProof(offer))
       .sort((left, right) => right.claim.last - left.claim.last);
-    return proven.find((offer) => frame.resumes && isBacked(offer, true)) ?? proven[0];
-  }
-
-  /** Whether a Byzantine signer could delay each page of this offer, and another request may find more signers. */
-  #lacksSigners({ answers, epoch, frame }: Request, { name }: Offer): boolean {
-    if (frame.resumes || frame.step >= FEW_SIGNERS_STEP || !this.hasHonestOffers) return false;
-    const signers = [...answers].flatMap(([member, answer]) =>
-      typeof answer !== "string" && answer.name === name ? member : [],
+    return (
+      proven.find((offer) => frame.resumes && this.isHonest(epoch, signersOf(held, offer))) ??
+      proven.find((offer) => hasHonestProof(epoch, signersOf(offers, offer))) ??
+      proven[0]
     );
-    return stakeOf(epoch, signers) <= 2 * epoch.fault.byzantine;
   }
 
-  #choose(request: Request, { claim, name }: Offer): Target {
-    const sources: MemberNumber[] = [];
-    for (const [member, answer] of request.answers) {
-      if (typeof answer === "string") continue;
-      if (answer.name === name) sources.push(member);
-      else this.#release(member, false);
-    }
-    request.chosen = name;
-    sources.sort((left, right) => left - right);
+  /** Whether a Byzantine signer could delay each page of this offer, and a later offer may find more signers. */
+  #lacksSigners({ epoch, frame }: Request, offers: readonly Signed[], offer: Offer): boolean {
+    if (frame.resumes || frame.step >= FEW_SIGNERS_STEP || !this.hasHonestOffers) return false;
+    return !hasHonestProof(epoch, signersOf(offers, offer));
+  }
+
+  #choose(request: Request, offer: Offer): Target {
+    request.chosen = offer;
+    this.problem = undefined;
+    const sources = [...request.answers]
+      .filter(([member, answer]) => answer !== "refused" && !isOpen(answer) && this.#announceChoice(member))
+      .map(([member]) => member)
+      .sort((left, right) => left - right);
     return {
       id: request.frame.id,
-      claim,
+      claim: offer.claim,
       epoch: request.epoch,
       sources,
-      isEndState: isEndState(this.#ports.ends, claim),
+      isEndState: isEndState(this.#ports.ends, offer.claim),
     };
+  }
+
+  /** Names the chosen state to a member that has offered it, and releases any other member. Returns whether the member is a source. */
+  #announceChoice(member: MemberNumber): boolean {
+    const { answers, chosen, frame } = this.#request!;
+    const isSource = (answers.get(member) as Offer[]).some(({ name }) => name === chosen!.name);
+    if (isSource) this.#ports.send(member, { kind: CHOICE, id: frame.id, last: chosen!.claim.last });
+    else this.#release(member, false);
+    return isSource;
   }
 
   #release(member: MemberNumber, keepsLog: boolean): void {
@@ -290,6 +363,12 @@ export class TargetSearch {
   }
 }
 
-function fits(answer: Offer | string, { indexMin, needsPoint }: Need): boolean {
-  return typeof answer !== "string" && answer.claim.last >= indexMin && (answer.claim.point.length > 0 || !needsPoint);
-}
+/** Whether the member has the request, and has not answered. */
+const isOpen = (answer: readonly Offer[] | "refused" | undefined): boolean => answer?.length === 0;
+
+const signersOf = (offers: readonly Signed[], { name }: Offer): readonly MemberNumber[] =>
+  offers.flatMap(([member, other]) => (other.name === name ? member : []));
+
+/** Whether the honest ones among these members can prove a target without any other member. */
+const hasHonestProof = (epoch: Epoch, members: readonly MemberNumber[]): boolean =>
+  stakeOf(epoch, members) > 2 * epoch.fault.byzantine;

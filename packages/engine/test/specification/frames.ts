@@ -78,6 +78,7 @@ const FRAMES: Samples<frames.Frame, typeof frames> = {
       sources: [{ member: 2, bytes: 200 }],
     },
   },
+  CHOICE: { id: 200, last: 300 },
 };
 
 const encodeAll = <Item>(samples: object, kinds: Record<string, unknown>, encode: (item: Item) => Uint8Array) =>

@@ -436,7 +436,7 @@ FRAMES = dict(enumerate([
     "ATTESTATION n n n signature", "READY sized n n signature", "FORWARD n n sized", "FORWARDED n n n n n sized",
     "CONFIRM n", "TARGET_REQUEST n n n flag", "TARGET n n n n sized position flag sized", "NO_TARGET n",
     "PAGE_REQUEST n place n", "PAGE n list(chunk) flag", "CHUNK_REQUEST n place n", "CHUNKS n sized", "RELEASE n flag",
-    "PROGRESS n place n n n n n list(ref)",
+    "PROGRESS n place n n n n n list(ref)", "CHOICE n n",
 ], start=16))
 TYPES = {
     "n": "varint", "rounds": "n n n", "ref": "n n", "credit": "flag n", "signer": "n signature",

@@ -65,7 +65,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       // A write for each unit is slow, so only the commit that has ended the last start gets them.
       machine.observer.begun = isStarting && index === suspect ? markWork : undefined;
     },
-    // The blocks of a commit are durable at their authors, so the state may be ahead of the log of this replica.
+    // The log has the blocks of the commit, and the store syncs the log before it flushes.
     applied({ index }) {
       noteLevel();
       store.release(index);

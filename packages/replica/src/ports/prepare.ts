@@ -6,7 +6,6 @@ import {
   DEFAULT_RULES,
   DEFAULT_TUNING,
   divergenceIn,
-  firstCheckpoint,
   type LogRecord,
   type Rules,
   type SupervisorStart,
@@ -19,7 +18,7 @@ import type { ConsensusOptions } from "./consensus.ts";
 import { DivergenceError, describeDivergence } from "./divergence.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 
-/** Throws `StateLost` if the log does not reach back to the state, or if a diverged replica is to be rebuilt. */
+/** Throws `StateLost` if a state has no log, or if a diverged replica is to be rebuilt. */
 export async function prepareConsensus(
   options: InstanceOptions,
   data: DataDirectory,
@@ -36,10 +35,8 @@ export async function prepareConsensus(
     throw options.rebuild
       ? new StateLost(describeDivergence(divergence, epoch))
       : new DivergenceError(divergence, epoch);
-  const first = records[0]?.position === 1 ? 0 : firstCheckpoint(records);
-  const isNew = records.length === 0 && machine.index === 0;
-  if (first > machine.index && !isNew)
-    throw new StateLost(`the state in ${data.statePath} is of commit ${machine.index}, and the log does not follow it`);
+  if (records.length === 0 && machine.index > 0)
+    throw new StateLost(`the state in ${data.statePath} is of commit ${machine.index}, and the log is empty`);
   const consensusOptions: ConsensusOptions = {
     ...options,
     marker: join(directory, "applying"),

@@ -38,6 +38,8 @@ export interface LmdbStoreOptions {
   readonly cipher?: Cipher | undefined;
   /** Keeps the entries of an unfinished restore for `leftover`. */
   readonly keepsLeftover?: boolean;
+  /** Makes the log durable. Each flush waits for it, so the file is never ahead of the log. */
+  readonly syncLog?: () => Promise<unknown> | undefined;
   /** Called when the state of a commit is durable. */
   readonly onFlushed?: (index: CommitIndex) => void;
   /** Called when a flush fails. Nothing is flushed after that. */
@@ -594,6 +596,9 @@ export class LmdbStore implements Store {
     const commits = this.#waiting.slice(0, this.#flushable());
     const index = commits.at(-1)?.index ?? current.index;
     try {
+      await this.#options.syncLog?.();
+      // A restored state has become durable meanwhile, and must stay so.
+      if (this.#kept !== undefined) return this.#useKept();
       const content = this.#contents[current.content];
       const records = await this.#format.changes(
         content,

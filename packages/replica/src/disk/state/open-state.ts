@@ -158,6 +158,7 @@ function openStore(
       genesisHash,
       cipher: data.cipher,
       keepsLeftover: true,
+      syncLog: () => data.blockLog?.sync(),
       onFlushed: flushed,
       onFailure: (error) => onFailure(error instanceof Error ? error : new Error(String(error))),
     });
