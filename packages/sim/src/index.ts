@@ -46,6 +46,7 @@ export {
   type SlotAnswer,
 } from "./dag-file/dag-file.ts";
 export { type BlockSpec, DagLog } from "./dag-file/dag-log.ts";
+export { type Ending, FATES, type Fate, staysDown } from "./fault/ending.ts";
 export type { Fault, FaultVerb, TimedFault } from "./fault/fault.ts";
 export {
   type EventType,
@@ -81,6 +82,7 @@ export { interruptTransfer } from "./scenario/interrupted-transfers.ts";
 export { distantLearner, distantMember } from "./scenario/named/distant.ts";
 export { crashDuringHandover } from "./scenario/named/epochs.ts";
 export { randomMemberScenario } from "./scenario/random-members.ts";
+export { randomOutageScenario } from "./scenario/random-outages.ts";
 export {
   type RandomOptions,
   randomMachineScenario,

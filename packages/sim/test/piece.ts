@@ -6,6 +6,7 @@ import { GUARD_CANARIES } from "./guard-canaries.ts";
 import { LEVEL_CANARIES } from "./level-canaries.ts";
 import { MACHINE_CANARIES } from "./machine-canaries.ts";
 import { RARE_PATH_CANARIES } from "./rare-path-canaries.ts";
+import { RECOVERY_CANARIES } from "./recovery-canaries.ts";
 import { TRANSFER_CANARIES } from "./transfer-canaries.ts";
 
 export * from "../src/index.ts";
@@ -16,6 +17,7 @@ export const CANARIES: readonly Canary[] = [
   ...RARE_PATH_CANARIES,
   ...EPOCH_CANARIES,
   ...TRANSFER_CANARIES,
+  ...RECOVERY_CANARIES,
   ...LEVEL_CANARIES,
   ...MACHINE_CANARIES,
   ...GUARD_CANARIES,

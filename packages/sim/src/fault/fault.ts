@@ -37,6 +37,8 @@ export type Fault =
   | { readonly verb: "truncate"; readonly member: AuthorIndex; readonly restartMs: Millis }
   /** The process crashes, and its disk is replaced by an empty one. */
   | { readonly verb: "wipe"; readonly member: AuthorIndex; readonly restartMs: Millis }
+  /** The process crashes, and its state is corrupt. It restarts with its log and an empty state. */
+  | { readonly verb: "corrupt"; readonly member: AuthorIndex; readonly restartMs: Millis }
   /** The disk is full. The process stops at the next write, and restarts when there is space. */
   | { readonly verb: "fill"; readonly member: AuthorIndex; readonly restartMs: Millis }
   /** Changes the speed of the clocks. */

@@ -1,13 +1,15 @@
-// Applies faults to the simulated cluster, and ends them all. A member without its complete log counts against the fault bounds until it
+// Applies faults to the simulated cluster, and ends them all. A member without its complete log or its state counts against the fault bounds until it
 // has recovered. If another one would exceed the bounds, the fault is only a crash.
 //
 // A fault is counted only if it changed something.
 import type { AuthorIndex, Composition, Millis } from "@quorate/core";
 import type { Mark } from "@quorate/engine";
+import { Racer, randomRace, SILENCE } from "../adversary/racer.ts";
 import type { DiskModel } from "../world/disk.ts";
 import type { Replica } from "../world/replica.ts";
 import { EVENT } from "../world/trace.ts";
 import type { World } from "../world/world.ts";
+import type { Ending, Fate } from "./ending.ts";
 import { type Fault, type FaultVerb, printFault, shiftFault, type TimedFault } from "./fault.ts";
 import { Operator } from "./operator.ts";
 
@@ -17,19 +19,26 @@ const RIGHT_SPEED: Speed = { factor: 1, syncMs: 0, turnMs: 0 };
 
 const ROUND_CHECK_MS = 1;
 
+const stakeOf = ({ members }: Composition, numbers: readonly AuthorIndex[]): number =>
+  members.reduce((sum, { number, stake }) => sum + (numbers.includes(number) ? stake : 0), 0);
+
 export class Nemesis {
   readonly #world: World;
   readonly #disk: DiskModel;
-  /** Members that lost a part of their log and may not have recovered. */
+  /** Members that lost their state or a part of their log, and may not have recovered. */
   readonly #incomplete = new Set<AuthorIndex>();
   readonly operator: Operator;
   /** Members that never start again. */
   readonly #gone = new Set<AuthorIndex>();
+  /** Members that were honest until the ending, and are Byzantine since. */
+  readonly #turned = new Set<AuthorIndex>();
+  /** Replicas that start only after `Ending.lateMs`. */
+  readonly #late = new Set<AuthorIndex>();
   readonly #retired = new Set<AuthorIndex>();
-  readonly #aims: { readonly mark: Mark; readonly faults: readonly TimedFault[]; left: number }[] = [];
+  #aims: { readonly mark: Mark; readonly faults: readonly TimedFault[]; left: number }[] = [];
   #hasEnded = false;
-  /** Number of effective faults by verb. */
-  readonly applied: Map<FaultVerb, number> = new Map();
+  /** Number of effective faults by verb, and of effective fates. */
+  readonly applied: Map<FaultVerb | `ends-${Fate | "idle"}`, number> = new Map();
 
   constructor(world: World) {
     this.#world = world;
@@ -38,8 +47,11 @@ export class Nemesis {
   }
 
   apply(fault: Fault): void {
+    if (!this.#hasEnded) this.#apply(fault);
+  }
+
+  #apply(fault: Fault): void {
     const { trace } = this.#world;
-    if (this.#hasEnded) return;
     const counted = this.#perform(fault);
     trace.add(EVENT.fault, 0, fault.verb.length, counted?.length ?? 0);
     trace.line("!", () => {
@@ -47,7 +59,11 @@ export class Nemesis {
       const remark = isPlain ? "" : counted === undefined ? " (no effect)" : ` (only a ${counted})`;
       return `${printFault(fault)}${remark}`;
     });
-    if (counted !== undefined) this.applied.set(counted, (this.applied.get(counted) ?? 0) + 1);
+    if (counted !== undefined) this.#count(counted);
+  }
+
+  #count(name: FaultVerb | `ends-${Fate | "idle"}`): void {
+    this.applied.set(name, (this.applied.get(name) ?? 0) + 1);
   }
 
   /** An honest replica has reached a mark: starts the faults that are aimed at it. */
@@ -60,32 +76,43 @@ export class Nemesis {
         replicas[member]!.crash();
       });
     for (const aim of this.#aims) {
-      if (aim.mark !== mark || aim.left === 0 || this.#hasEnded) continue;
+      if (aim.mark !== mark || aim.left === 0) continue;
       aim.left -= 1;
-      this.applied.set("aim", (this.applied.get("aim") ?? 0) + 1);
-      for (const { at, fault } of aim.faults)
-        events.after(at, () => this.apply(shiftFault(fault, member, replicas.length)));
+      this.#count("aim");
+      // An aim from before the ending must not strike after it.
+      const strike = (fault: Fault): void => {
+        if (this.#aims.includes(aim)) this.#apply(shiftFault(fault, member, replicas.length));
+      };
+      for (const { at, fault } of aim.faults) events.after(at, () => strike(fault));
     }
   }
 
-  /** Whether the replica need not apply later commits: it stays down, or it is neither a member nor an observer. */
+  /** Whether the replica need not apply later commits: it stays down, has become Byzantine, or is neither a member nor an observer. */
   isGone(member: AuthorIndex): boolean {
     const { members, observers } = this.operator.roster;
     const present = [...members, ...observers.filter(({ removedAt }) => removedAt === 0)];
-    return this.#gone.has(member) || present.every(({ number }) => number !== member);
+    return this.#gone.has(member) || this.#turned.has(member) || present.every(({ number }) => number !== member);
   }
 
-  /** Ends all faults. The members of `staysDown` crash for good, as far as the fault bounds allow. */
-  end(staysDown: readonly AuthorIndex[] = []): void {
-    const { honest, network, trace } = this.#world;
+  /** Ends all faults, except for those of the ending. */
+  end(ending: Ending): void {
+    const { events, honest, network, trace } = this.#world;
+    const { fates, faults = [], idleMs, lateMs = 0 } = ending;
     this.#hasEnded = true;
+    this.#aims = [];
     this.operator.dropRequests();
-    for (const member of staysDown) {
-      const replica = honest.find(({ self }) => self === member);
-      if (replica === undefined || !this.#mayLoseLog(member)) continue;
-      trace.line("!", () => `member ${member} stays down`);
-      replica.crash();
-      this.#gone.add(member);
+    if (lateMs > 0) for (const { isUp, self } of honest) if (!isUp) this.#late.add(self);
+    const met = new Set<AuthorIndex>();
+    for (const { fate, member } of fates) {
+      if (met.has(member) || !this.#meet(this.#world.replicas[member]!, fate, ending)) continue;
+      trace.line("!", () => `member ${member} ends as ${fate}`);
+      this.#count(`ends-${fate}`);
+      met.add(member);
+    }
+    if (idleMs !== undefined) {
+      trace.line("!", () => "all replicas lose power");
+      this.#count("ends-idle");
+      for (const replica of honest) replica.crash({ silently: true });
     }
     trace.add(EVENT.fault, 0, 0, 0);
     trace.line("!", () => "end of all faults");
@@ -98,6 +125,35 @@ export class Nemesis {
       replica.resume();
       this.#start(replica);
     }
+    for (const member of this.#late)
+      events.after(lateMs, () => {
+        this.#late.delete(member);
+        this.#start(this.#world.replicas[member]!);
+      });
+    for (const { at, fault } of faults) if (at >= 0) events.after(at, () => this.#apply(fault));
+  }
+
+  /** Returns false if the fate would exceed the fault bounds. */
+  #meet(replica: Replica, fate: Fate, { idleMs, race }: Ending): boolean {
+    const { coalition, events, network, replicas, rng } = this.#world;
+    const { disk, self } = replica;
+    const isByzantine = coalition.members.includes(self);
+    if (self >= this.operator.roster.nextNumber) return false;
+    if (fate === "silent" || fate === "racing") {
+      if (!isByzantine && !this.#mayTurn(self)) return false;
+      const plan = fate === "silent" ? SILENCE : (race ?? randomRace(replicas.length, rng.fork(`race of ${self}`)));
+      network.gates.set(self, new Racer(events, plan));
+      if (isByzantine) return true;
+      this.#turned.add(self);
+      replica.loseClients();
+      return true;
+    }
+    if (isByzantine ? fate !== "down" : !this.#mayLoseLog(self)) return false;
+    replica.crash({ silently: idleMs !== undefined });
+    if (fate === "empty") disk.replace();
+    if (fate === "stateless") disk.loseState();
+    if (!isByzantine) (fate === "down" ? this.#gone : this.#incomplete).add(self);
+    return true;
   }
 
   /** Returns the verb of what happened; undefined if nothing did. */
@@ -190,10 +246,12 @@ export class Nemesis {
         });
         return verb;
       case "truncate":
+      case "corrupt":
       case "wipe": {
         this.#crash(replica, fault.restartMs);
         if (!this.#mayLoseLog(self)) return "crash";
         if (verb === "wipe") disk.replace();
+        else if (verb === "corrupt") disk.loseState();
         else if (!disk.truncate()) return "crash";
         this.#incomplete.add(self);
         return verb;
@@ -226,13 +284,22 @@ export class Nemesis {
 
   #start(replica: Replica): void {
     const { self } = replica;
-    if (!this.#gone.has(self) && !this.#retired.has(self) && self < this.operator.roster.nextNumber) replica.start();
+    const isKeptDown = this.#gone.has(self) || this.#retired.has(self) || this.#late.has(self);
+    if (!isKeptDown && self < this.operator.roster.nextNumber) replica.start();
   }
 
   /** Whether one more member may lose a part of its log now. */
   #mayLoseLog(member: AuthorIndex): boolean {
     const faulty = [...this.#lasting, member];
     return this.operator.committees.every((committee) => this.#tolerates(committee, faulty));
+  }
+
+  /** Whether one more member may become Byzantine now. */
+  #mayTurn(member: AuthorIndex): boolean {
+    const byzantine = [...this.#world.coalition.members, ...this.#turned, member];
+    const isBounded = (committee: Composition): boolean =>
+      committee.fault.byzantine > 0 && stakeOf(committee, byzantine) <= committee.fault.byzantine;
+    return this.#mayLoseLog(member) && this.operator.committees.every(isBounded);
   }
 
   /** The honest members that count against the fault bounds. */
@@ -244,13 +311,13 @@ export class Nemesis {
     // A crash can take all records of a new log, and leave a state.
     for (const { isLogComplete, isUp, self } of this.#world.honest)
       if (!isUp && !isLogComplete) this.#incomplete.add(self);
-    return [...this.#incomplete, ...this.#gone];
+    return [...this.#incomplete, ...this.#gone, ...this.#turned];
   }
 
-  #tolerates({ fault, members }: Composition, faulty: readonly AuthorIndex[]): boolean {
-    const stakeOf = (numbers: readonly AuthorIndex[]): number =>
-      members.reduce((sum, { number, stake }) => sum + (numbers.includes(number) ? stake : 0), 0);
-    return stakeOf(faulty) <= fault.crash + Math.max(0, fault.byzantine - stakeOf(this.#world.coalition.members));
+  #tolerates(committee: Composition, faulty: readonly AuthorIndex[]): boolean {
+    const { byzantine, crash } = committee.fault;
+    const unused = Math.max(0, byzantine - stakeOf(committee, this.#world.coalition.members));
+    return stakeOf(committee, faulty) <= crash + unused;
   }
 
   /** Blocks or unblocks the links that `isChosen` selects. Returns whether that changed something. */

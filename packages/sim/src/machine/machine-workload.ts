@@ -201,6 +201,7 @@ export class MachineClients implements ExerciseContext {
   #next(client: MachineClient): void {
     this.#host.after(client.rng.exponential(this.#host.spec.thinkMs), () => {
       if (this.closing) return;
+      if (this.#host.isPaused) return this.#next(client);
       client.roam();
       client.run(client.rng.pick(this.#weighted).run(client), () => this.#next(client));
     });

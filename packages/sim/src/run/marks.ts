@@ -21,7 +21,7 @@ export const RUN_MARKS: readonly RunMark[] = [...(Object.keys(MARKS) as Mark[]),
 type Runs = "named" | "members" | "transfers" | "random";
 
 function runsOf(mark: RunMark): Runs {
-  if (mark === "epoch-too-weak") return "named";
+  if (mark === "epoch-too-weak" || mark === "snapshot-unavailable") return "named";
   if (/^(follower-state-discarded|snapshot-(refused|source-lost|abandoned))$/.test(mark)) return "transfers";
   return /^(end-|epoch-|follower-|member-retired)/.test(mark) ? "members" : "random";
 }

@@ -137,6 +137,8 @@ export function checkRun(run: ScenarioRun): {
   // Without agreement, progress means nothing.
   if (violations.length === 0) {
     addVerdict("no-progress", "liveness", liveness(run));
+    for (const text of run.probes?.violations ?? [])
+      violations.push({ kind: "no-progress", text: `progress: ${text}` });
     if (run.quietAt === undefined) violations.push({ kind: "no-progress", text: describeUnrest(run) });
   }
   violations.push(...(scenario.check?.(run) ?? []));

@@ -1,7 +1,7 @@
 // One run of a scenario: creates the cluster, starts clients and faults, ends the faults, and waits until everything is
 // answered and applied.
 //
-//   start ── clients and faults ──► faults end ── clients ──► clients end ── until all replicas have the same commit ──► end
+//   start ── clients and faults ──► ending ── clients and probes ──► clients end ── until all replicas have the same commit ──► end
 import { type AuthorIndex, type Command, encodeCommand, type Millis, type Round } from "@quorate/core";
 import type { Reply } from "@quorate/machine";
 import type { CommandResult } from "../checkers/types.ts";
@@ -15,6 +15,7 @@ import { committeeOf, type Scenario } from "../scenario/scenario.ts";
 import type { WorkloadHost, WorkloadSpec } from "../workload/workload.ts";
 import type { Replica } from "../world/replica.ts";
 import { World } from "../world/world.ts";
+import { ProgressProbes } from "./progress.ts";
 import { RunRecorder } from "./recorder.ts";
 
 export interface RunOptions {
@@ -45,7 +46,10 @@ export class ScenarioRun implements WorkloadHost {
   readonly latencies: Millis[] = [];
   /** Figures of the scenario's script, by name. */
   readonly notes: Map<string, number> = new Map();
+  /** Defined from the end of the faults on, if the ending has a bound for progress. */
+  probes: ProgressProbes | undefined;
   #open = true;
+  #isPaused = false;
   #mustAnswer = false;
   #round: Round = 0;
   /** The highest round of each epoch. */
@@ -94,6 +98,10 @@ export class ScenarioRun implements WorkloadHost {
 
   get open(): boolean {
     return this.#open;
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused;
   }
 
   get mustAnswer(): boolean {
@@ -146,6 +154,11 @@ export class ScenarioRun implements WorkloadHost {
     this.world.replicas[member]!.submit(bytes, (answer) => answer.kind === "reply" && done(answer.reply));
   }
 
+  /** The honest members and observers that must still make progress. */
+  remaining(): readonly Replica[] {
+    return this.replicas.filter(({ self }) => !this.nemesis.isGone(self));
+  }
+
   /** Stores a figure for the scenario's check. */
   note(name: string, value: number): void {
     this.notes.set(name, value);
@@ -172,7 +185,7 @@ export class ScenarioRun implements WorkloadHost {
   }
 
   run(): void {
-    const { chaosMs, faults, calmMs, boundMs, rounds, operations, script } = this.scenario;
+    const { chaosMs, faults, calmMs, boundMs, rounds, commits, operations, script } = this.scenario;
     const { events } = this.world;
     this.#sampleRegularly();
     events.runUntil(WARM_UP_MS);
@@ -183,13 +196,11 @@ export class ScenarioRun implements WorkloadHost {
     const [least, most] = chaosMs;
     events.runUntil(this.#clientsAt + least);
     const isLong = (): boolean =>
-      (this.#round >= rounds && this.operations >= operations) ||
+      (this.#round >= rounds && this.recorder.highest >= commits && this.operations >= operations) ||
       this.recorder.failures.length + this.recorder.violations.size > 0;
     // A member that stays away may leave the others without a quorum.
     events.runUntil(this.#clientsAt + most, () => isLong() || this.now > this.#roundAt + least);
-    this.nemesis.end(this.scenario.staysDown);
-    this.#healedAt = this.now;
-    this.#mustAnswer = true;
+    this.#endFaults();
     events.runUntil(this.now + calmMs);
     // If the faults prevented a quorum for most of the time, the run reaches its length now.
     events.runUntil(this.now + most, isLong);
@@ -200,6 +211,25 @@ export class ScenarioRun implements WorkloadHost {
     events.runUntil(this.now + boundMs + patience, () => this.#isQuiet());
     this.#quietAt = this.#isQuiet() || this.#settleObservers() ? this.now : undefined;
     this.#sample();
+  }
+
+  #endFaults(): void {
+    const { ending } = this.scenario;
+    const { faults = [], idleMs, progressMs } = ending;
+    const { events } = this.world;
+    const endsAt = this.now - Math.min(0, ...faults.map(({ at }) => at));
+    for (const { at, fault } of faults) if (at < 0) events.at(endsAt + at, () => this.nemesis.apply(fault));
+    if (endsAt > this.now) events.runUntil(endsAt);
+    if (idleMs !== undefined) {
+      this.#isPaused = true;
+      events.runUntil(this.now + idleMs);
+      this.#isPaused = false;
+    }
+    this.nemesis.end(ending);
+    this.#healedAt = this.now;
+    this.#mustAnswer = true;
+    this.probes = progressMs === undefined ? undefined : new ProgressProbes(this, progressMs);
+    this.probes?.start();
   }
 
   /**
@@ -224,7 +254,8 @@ export class ScenarioRun implements WorkloadHost {
       if (nemesis.isGone(self)) return true;
       return isUp && (index === recorder.highest || hasEnough(replica)) && machine.levelToReport(self) === undefined;
     };
-    return replicas.every(hasAll) && clients.waiting === 0 && !nemesis.operator.isBusy;
+    const isAnswered = clients.waiting === 0 && this.probes?.isDone !== false;
+    return replicas.every(hasAll) && isAnswered && !nemesis.operator.isBusy;
   }
 
   #sampleRegularly(): void {

@@ -22,6 +22,7 @@ export const STRIKES: readonly Strike[] = [
   "blackout",
   "pause",
   "wipe",
+  "corrupt",
   "fill",
   "skew",
   "jump",
@@ -227,6 +228,7 @@ function strike(
       ]);
     case "blackout":
     case "wipe":
+    case "corrupt":
     case "fill":
       return [[0, verb === "blackout" ? { verb, restartMs } : { verb, member, restartMs }]];
     case "pause":

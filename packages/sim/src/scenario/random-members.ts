@@ -45,6 +45,7 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
     return { at: Math.round(at * observing.next() * chaosMs[0] * 0.2), fault };
   });
   const epochRounds = rng.chance(0.5) ? {} : { epochRounds: Math.ceil(rounds / rng.pick([2, 5, 20])) };
+  const shift = rng.fork("ending").pick([0, 1, SPARES]);
   return {
     ...cluster,
     name: "members",
@@ -56,6 +57,11 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
       ...cluster.tuning,
       followedBytesMax: rng.pick([20_000, 1024 ** 3]),
       feederCheckMs: observing.pick([1_000, 300_000]),
+    },
+    // Any replica may stay faulty, also one that has joined.
+    ending: {
+      ...cluster.ending,
+      fates: cluster.ending.fates.map((one) => ({ ...one, member: (one.member + shift) % replicas })),
     },
     faults: inOrder([...aims, ...moved, ...planned, ...observed]),
   };

@@ -17,6 +17,7 @@ import { type DelayModel, LAN, typicalDelay } from "../world/delays.ts";
 import type { DiskModel } from "../world/disk.ts";
 import { createToyCrypto } from "../world/toy-crypto.ts";
 import type { Adversaries } from "../world/world.ts";
+import { randomEnding } from "./random-ending.ts";
 import {
   inOrder,
   movingPartition,
@@ -120,7 +121,14 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
       ...(rng.chance(0.25) ? repeatedLosses({ members, ...span }, rng) : []),
       ...(rng.chance(0.5) && !withdraws ? movingPartition(moving, absences(Math.min(gcDepth, 64) * roundMs), rng) : []),
     ]),
-    staysDown: isTight || rng.chance(0.3) ? rng.shuffle([...stakes.keys()]) : [],
+    ending: randomEnding(
+      {
+        faulty: isTight || rng.chance(0.7) ? rng.shuffle([...stakes.keys()]) : [],
+        idleShare: 0.3,
+        flushEveryMs: disk.flushEveryMs,
+      },
+      rng.fork("ending"),
+    ),
     adversaries: isTight ? { members: [], behaviours: [] } : randomAdversaries(stakes, fault, rng),
     chaosMs: [chaosMs, 40 * chaosMs * Math.max(1, rounds / ROUNDS)],
     rounds,
@@ -151,10 +159,11 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
   };
 }
 
-/** A member returns only when the faults end and others crash for good. Meanwhile, another member has lost its disk. */
+/** A member returns only when the faults end and others fail for good. Meanwhile, another member has lost its disk. */
 function lateReturn(scenario: Scenario, span: Parameters<typeof randomLoss>[1], rng: Rng): readonly TimedFault[] {
   const mayFail = membersThatMayLoseDisk(scenario);
-  const [lost, away] = scenario.staysDown.filter((member) => mayFail.includes(member)).slice(-2);
+  const faulty = new Set(scenario.ending.fates.map(({ member }) => member));
+  const [lost, away] = [...faulty].filter((member) => mayFail.includes(member)).slice(-2);
   if (lost === undefined || away === undefined || rng.chance(0.25)) return [];
   const loss = randomLoss([lost], span, rng);
   return [{ at: Math.round(rng.next() * loss.at), fault: { verb: "crash", member: away, power: false } }, loss];

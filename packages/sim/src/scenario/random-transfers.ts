@@ -12,6 +12,7 @@ import { megabits } from "../world/network.ts";
 import { expectNote, expectThat, when } from "./named/expect.ts";
 import { FAR_ROUND, forgeState, forgetDiscardedStates, keepReading } from "./named/false-states.ts";
 import { FAULTY, supplySnapshots } from "./named/faulty-source.ts";
+import { PROGRESS_MS, randomEnding } from "./random-ending.ts";
 import { inOrder, randomFaults } from "./random-faults.ts";
 import { defineScenario, equalStakes, type Scenario } from "./scenario.ts";
 
@@ -58,6 +59,7 @@ export function randomTransferScenario(seed: number | string): Scenario {
     disk: { ...FAST_DISK, flushEveryMs: rng.pick([50, 400]) },
     tuning: { chunkBytes: rng.pick([256, 1024, 16_384]), followedBytesMax: rng.pick([400_000, 2 ** 28]) },
     workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+    ending: { fates: [], progressMs: PROGRESS_MS },
     ...shape(rng),
   });
 }
@@ -108,7 +110,12 @@ function catchingUp(rng: Rng): Partial<Scenario> {
   const load = { keys: rng.pick([5, 50, 100]), valueBytes: rng.pick([10, 500, 3_000]), everyMs: rng.pick([25, 60]) };
   const rotation: TimedFault = { at: FILLED_MS, fault: { verb: "change", change: "rotate", member: WRITER } };
   const [hasEnd, losesSources] = [rng.chance(0.4), behaviours.length > 0 && rng.chance(0.4)];
+  const last = rng.fork("ending");
+  const faulty = last.chance(0.6) ? last.shuffle([0, 1, 2, 3].filter((member) => member !== victim)) : [];
+  // The faults may end before the replica has its state, or before it is back. The remaining quorum may then need it.
+  const endsAt = last.pick([at - 2, at + apartMs, at + apartMs + 100, at + apartMs + 500, at + apartMs + 500]);
   return {
+    ending: randomEnding({ faulty, idleShare: 0.3, flushEveryMs: 400 }, last),
     fault: isByzantine ? { crash: 0, byzantine: 1 } : { crash: 1, byzantine: 0 },
     adversaries: { members: behaviours.length > 0 ? [FAULTY] : [], behaviours },
     faults: inOrder([
@@ -118,7 +125,7 @@ function catchingUp(rng: Rng): Partial<Scenario> {
       ...arrival(role, at),
       ...apart,
     ]),
-    chaosMs: [at + apartMs + 500, at + apartMs + 500],
+    chaosMs: [Math.max(endsAt, role === "away" ? 0 : at), at + apartMs + 500],
     script(run) {
       writeUntilCaughtUp(run, load);
       const { network, replicas } = run.world;
@@ -231,7 +238,8 @@ function writeUntilCaughtUp(run: ScenarioRun, { everyMs, keys, valueBytes }: Loa
     if (newest.push(recorder.highest) > LAG_MS / everyMs) newest.shift();
     const isCaughtUp = replicas.every(({ index, self }) => nemesis.isGone(self) || index >= newest[0]!);
     if (run.mustAnswer && isCaughtUp && !nemesis.operator.isBusy) return;
-    run.submit(WRITER, ["SET", `key${(7 * nth) % keys}`, `${nth}${value}`]);
+    const writer = nemesis.isGone(WRITER) ? run.remaining()[0]!.self : WRITER;
+    if (!run.isPaused) run.submit(writer, ["SET", `key${(7 * nth) % keys}`, `${nth}${value}`]);
     run.after(everyMs, () => write(nth + 1));
   };
   for (let key = 0; key < keys; key++) run.submit(WRITER, ["SET", `key${key}`, value]);

@@ -22,6 +22,7 @@ import { REMOVED_KEYS } from "./named/removed-keys.ts";
 import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
 import { randomMemberScenario } from "./random-members.ts";
+import { randomOutageScenario } from "./random-outages.ts";
 import {
   type RandomOptions,
   randomMachineScenario,
@@ -84,6 +85,11 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     name: "transfers",
     about: "a replica catches up under load, with limited links and attackers",
     create: randomTransferScenario,
+  },
+  {
+    name: "outages",
+    about: "a quorum recovers from an outage while the other members stay faulty, with the default limits",
+    create: randomOutageScenario,
   },
   { name: "upgrade", about: "the same while replicas change between two builds", create: randomUpgradeScenario },
 ];

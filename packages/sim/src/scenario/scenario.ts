@@ -1,6 +1,5 @@
 // A scenario is a cluster with its load, its faults and the expected result. A run is a scenario and a seed.
 import {
-  type AuthorIndex,
   type Committee,
   createCommittee,
   type FaultBounds,
@@ -9,6 +8,7 @@ import {
   type RegionName,
 } from "@quorate/core";
 import type { Rules, Tuning } from "@quorate/engine";
+import type { Ending } from "../fault/ending.ts";
 import type { TimedFault } from "../fault/fault.ts";
 import type { ScenarioRun } from "../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD, type Workload, type WorkloadSpec } from "../workload/workload.ts";
@@ -38,12 +38,12 @@ export interface Scenario {
   /** The machine and its clients. Default: the machine of `@quorate/machine` with a few basic operations. */
   readonly uses?: Workload;
   readonly faults: readonly TimedFault[];
-  /** Members that crash for good when the faults end, as far as the fault bounds allow. The others must go on. */
-  readonly staysDown: readonly AuthorIndex[];
+  readonly ending: Ending;
   readonly adversaries: Adversaries;
-  /** Shortest and longest duration of the faults. They end when `rounds` and `operations` are reached. */
+  /** Shortest and longest duration of the faults. They end when `rounds`, `commits` and `operations` are reached. */
   readonly chaosMs: readonly [Millis, Millis];
   readonly rounds: number;
+  readonly commits: number;
   readonly operations: number;
   /** Time between the end of the faults and the end of the clients. */
   readonly calmMs: Millis;
@@ -73,10 +73,11 @@ const BASE: Omit<Scenario, "name" | "about"> = {
   disk: FAST_DISK,
   workload: DEFAULT_WORKLOAD,
   faults: [],
-  staysDown: [],
+  ending: { fates: [] },
   adversaries: { members: [], behaviours: [] },
   chaosMs: [2_000, 60_000],
   rounds: 0,
+  commits: 0,
   operations: 0,
   calmMs: 300,
   boundMs: 30_000,

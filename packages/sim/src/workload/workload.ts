@@ -66,6 +66,8 @@ export interface WorkloadHost extends RequestHost {
   readonly rng: Rng;
   /** Whether new operations may start. */
   readonly open: boolean;
+  /** While this is true, clients start no operation. */
+  readonly isPaused: boolean;
   /** Reports that a command is sent for the first time. */
   started(command: CommandName): void;
   /** Reports the result of a command; `info`: unknown. */

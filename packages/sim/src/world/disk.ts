@@ -74,6 +74,10 @@ export class Disk implements Log {
     return this.#isReplaced && this.#durable === 1;
   }
 
+  get isSynced(): boolean {
+    return this.#reported === this.#next;
+  }
+
   /** The number of records from before the last state. The runtime needs only the newest ones. */
   get recordsBeforeState(): number {
     return Math.min(this.records.length, this.#indexOf(this.#stateAt));
@@ -167,16 +171,21 @@ export class Disk implements Log {
     return this.records.length < before;
   }
 
+  /** The state is corrupt, and the replica discards it. */
+  loseState(): void {
+    this.state?.close();
+    this.state = undefined;
+    this.restoring = [];
+  }
+
   /** An empty disk takes its place. */
   replace(): void {
     this.#generation += 1;
     this.#reads = 0;
     this.records = [];
     this.ends = [];
-    this.restoring = [];
     this.renewDirectory();
-    this.state?.close();
-    this.state = undefined;
+    this.loseState();
     this.#forgotten = 0;
     this.#removed = 0;
     this.#cut(1);

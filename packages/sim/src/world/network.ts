@@ -13,6 +13,14 @@ export interface Endpoint {
   receive(from: AuthorIndex, frame: Uint8Array, channel: Channel): void;
 }
 
+/** Decides when the frames of one Byzantine member arrive. */
+export interface Gate {
+  /** Takes a frame of that member. It arrives at the moment of `deliver`, unless its link has broken since. */
+  pass(to: AuthorIndex, frame: Uint8Array, deliver: () => void): void;
+  /** Called for each frame of a member without a gate. */
+  sent(to: AuthorIndex, frame: Uint8Array, arrival: Millis): void;
+}
+
 /** Of each direction of each link. */
 export interface Bandwidth {
   readonly bytesPerSecond: number;
@@ -62,6 +70,8 @@ export class Network {
   /** Frames of members whose frames are delayed. */
   readonly #held = new Map<AuthorIndex, HeldFrame[]>();
   readonly #factors = new Map<AuthorIndex, number>();
+  /** By sender. `heal` does not remove them. */
+  readonly gates: Map<AuthorIndex, Gate> = new Map();
   delays: DelayModel;
   bandwidth: Bandwidth | undefined;
   readonly #noticeMs: readonly [Millis, Millis];
@@ -111,7 +121,10 @@ export class Network {
     this.frames += 1;
     this.bytes += frame.length;
     const held = this.#held.get(from);
-    if (held !== undefined) held.push({ to, channel, frame, generation: link.generation });
+    const { generation } = link;
+    const gate = this.gates.get(from);
+    if (gate !== undefined) gate.pass(to, frame, () => this.#arrive(link, from, { to, channel, frame, generation }));
+    else if (held !== undefined) held.push({ to, channel, frame, generation });
     else if (this.loss > 0 && this.#rng.chance(this.loss)) this.#break(link, false);
     else this.#deliver(link, from, to, channel, frame);
   }
@@ -193,11 +206,14 @@ export class Network {
     const time = Math.max(leftAt + this.#delay(from, to), link.arrivals.get(key) ?? 0);
     link.arrivals.set(key, time);
     this.sent(from, to, frame, time);
-    this.#events.at(time, () => {
-      const endpoint = this.#endpoints[to]!;
-      const arrived = link.generation === generation && endpoint.isUp ? this.tamper(frame, from, to) : undefined;
-      if (arrived !== undefined) endpoint.receive(from, arrived, channel);
-    });
+    for (const gate of this.gates.values()) gate.sent(to, frame, time);
+    this.#events.at(time, () => this.#arrive(link, from, { to, channel, frame, generation }));
+  }
+
+  #arrive(link: Link, from: AuthorIndex, { channel, frame, generation, to }: HeldFrame): void {
+    const endpoint = this.#endpoints[to]!;
+    const arrived = link.generation === generation && endpoint.isUp ? this.tamper(frame, from, to) : undefined;
+    if (arrived !== undefined) endpoint.receive(from, arrived, channel);
   }
 
   #connectLater(link: Link): void {

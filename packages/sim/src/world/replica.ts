@@ -15,7 +15,6 @@ import {
 import {
   type Channel,
   createSupervisor,
-  firstCheckpoint,
   type MachineAdapter,
   type Mark,
   type MarkFacts,
@@ -125,6 +124,10 @@ export class Replica implements Endpoint {
   /** Reads that found a deadline which log time has not reached. */
   #overdue: PendingRead[] = [];
   #isFlushing = false;
+  /** Counts the states that were taken for the disk. A flush writes nothing if a later state has reached the disk. */
+  #statesTaken = 0;
+  #stateWritten = 0;
+  #takesClients = true;
   /** The build for the next start. */
   levelMax: Level = LEVEL_MAX;
   /** The settings for the next start. */
@@ -207,6 +210,12 @@ export class Replica implements Endpoint {
     this.#afterCrash = then;
   }
 
+  /** The clients give this replica up for good, because it has become Byzantine. */
+  loseClients(): void {
+    this.#takesClients = false;
+    for (const answer of [...this.#open]) answer({ kind: "unknown" });
+  }
+
   pause(): boolean {
     if (this.#state !== "running") return false;
     this.#state = "paused";
@@ -236,7 +245,7 @@ export class Replica implements Endpoint {
   /** Submits an encoded command. `answer` is called once, after this returns. */
   submit(command: Uint8Array, answer: (answer: Answer) => void): void {
     const once = this.#expect(answer);
-    if (!this.isUp) once({ kind: "failed" });
+    if (!this.isUp || !this.#takesClients) once({ kind: "failed" });
     else {
       const ticket: CommandTicket = {
         reply: (reply) => once({ kind: "reply", reply }),
@@ -252,7 +261,7 @@ export class Replica implements Endpoint {
    */
   wait(request: WaitingRequest, answer: (answer: Answer) => void): () => void {
     const once = this.#expect(answer);
-    if (!this.isUp) {
+    if (!this.isUp || !this.#takesClients) {
       once({ kind: "failed" });
       return () => undefined;
     }
@@ -269,7 +278,7 @@ export class Replica implements Endpoint {
   /** A linearizable read. `answer` is called once, after this returns. */
   read(words: readonly Uint8Array[], answer: (answer: Answer) => void): void {
     const once = this.#expect(answer);
-    if (!this.isUp) once({ kind: "failed" });
+    if (!this.isUp || !this.#takesClients) once({ kind: "failed" });
     else this.#enter(() => this.#read({ words, answer: once }));
   }
 
@@ -293,12 +302,10 @@ export class Replica implements Endpoint {
     this.#runtime!.read({ ready: () => this.#query(read), fail: () => read.answer({ kind: "failed" }) });
   }
 
-  /** Whether the log follows the state. If it does not, the next start is like one with a lost disk. */
+  /** A state without any record is the remains of a lost log. The next start is then like one with a lost disk. */
   get isLogComplete(): boolean {
     const { disk } = this.#options;
-    const first = disk.records[0]?.position ?? 1;
-    if (first === 1) return disk.records.length > 0 || disk.state === undefined;
-    return firstCheckpoint(disk.records) <= (disk.state?.index ?? 0);
+    return disk.records.length > 0 || disk.state === undefined;
   }
 
   #ports(): SupervisorPorts<CommandTicket> {
@@ -376,6 +383,7 @@ export class Replica implements Endpoint {
             trace.line(self, () => `takes over the state of commit ${index}`);
             observer.restored?.(this, index, digest);
             disk.write(this.machine.snapshot());
+            this.#stateWritten = ++this.#statesTaken;
             this.#flushLater();
             this.#server.committed(index, 0);
           },
@@ -467,9 +475,23 @@ export class Replica implements Endpoint {
       this.#flushLater();
       return;
     }
-    this.disk.write(this.machine.snapshot());
-    this.#act();
-    this.#runtime!.stateDurable(this.index);
+    const [state, number] = [this.machine.snapshot(), ++this.#statesTaken];
+    this.syncBeforeFlush(() => {
+      if (number < this.#stateWritten) return state.close();
+      this.disk.write(state);
+      this.#stateWritten = number;
+      this.#act();
+      this.#runtime!.stateDurable(state.index);
+    });
+  }
+
+  /** The state on the disk must never be ahead of the log; see `SupervisedMachine.flush`. */
+  syncBeforeFlush(write: () => void): void {
+    if (this.disk.isSynced) write();
+    else {
+      this.#act();
+      this.disk.sync(this.#later(write));
+    }
   }
 
   /** A function that does nothing any more after this process has ended. */

@@ -1,6 +1,8 @@
 // Changes of the members, with faults in the middle of the hand-over.
+
 import type { MemberNumber } from "@quorate/core";
 import { BLOCK_KIND, FOLLOW, firstRoundOf, isSupervisorFrame, READY } from "@quorate/engine/internals";
+import { staysDown } from "../../fault/ending.ts";
 import type { Fault, TimedFault } from "../../fault/fault.ts";
 import { signed } from "../../fault/operator.ts";
 import { WORKER_EXERCISES } from "../../machine/exercises/workers.ts";
@@ -153,7 +155,7 @@ const deadMemberReplaced = defineScenario({
   about: "one of three members is dead for good, and a new one takes its place",
   spares: 1,
   faults: [crash(100, C), change(500, "replace", C), crash(1_500, A)],
-  staysDown: [A],
+  ending: staysDown(A),
   check: (run) => expectMembers(run, [A, B, D]),
 });
 
@@ -182,7 +184,7 @@ const missedEpochs = defineScenario({
 });
 
 /** A and C vote for the change in a block of B, but only A gets both votes. So only A has the last commit when it signs. */
-function oneSigner(parts: Pick<Scenario, "name" | "about" | "staysDown">, lost: MemberNumber): Scenario {
+function oneSigner(parts: Pick<Scenario, "name" | "about" | "ending">, lost: MemberNumber): Scenario {
   const faults = [{ at: lost === A ? 12 : 0, fault: { verb: "crash", member: lost, power: false } } as const];
   return defineScenario({
     ...FIVE,
@@ -208,7 +210,7 @@ const firstSignerCrashes = oneSigner(
   {
     name: "first-signer-crashes",
     about: "the only member with the last state of the epoch signs and is lost: the others still reach that state",
-    staysDown: [A],
+    ending: staysDown(A),
   },
   A,
 );
@@ -217,7 +219,7 @@ const sealedMemberAnswers = oneSigner(
   {
     name: "sealed-member-answers",
     about: "a voter of the last commit is lost: the others need the member that has already signed",
-    staysDown: [C, E],
+    ending: staysDown(C, E),
   },
   C,
 );
@@ -227,7 +229,7 @@ const signerNeedsSnapshot = defineScenario({
   about: "a member is lost before it signs, and the third one can sign only after a snapshot of the sealed state",
   rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
   faults: [crash(50, C)],
-  staysDown: [B],
+  ending: staysDown(B),
   calmMs: 3_000,
   script(run) {
     run.world.network.tamper = (frame, from) => (from === B && isSupervisorFrame(frame) ? undefined : frame);
@@ -409,7 +411,7 @@ const spareStepsIn = defineScenario({
   about: "a spare replaces a dead member, which returns as a spare and replaces the next dead member",
   spares: 1,
   faults: [change(0, "spare"), crash(500, C), { at: 2_000, fault: { verb: "restart", member: C } }, crash(3_000, A)],
-  staysDown: [A],
+  ending: staysDown(A),
   chaosMs: [5_000, 5_000],
   check: (run) => [...expectMembers(run, [B, C, D]), ...expectMarks(run, "member-retired", 0, 0)],
 });
@@ -435,7 +437,7 @@ const falseDeath = defineScenario({
   spares: 1,
   adversaries: { members: [A], behaviours: ["delay"] },
   faults: [change(0, "spare"), crash(2_000, D)],
-  staysDown: [D],
+  ending: staysDown(D),
   chaosMs: [5_000, 5_000],
   script(run) {
     const report = (): void => {

@@ -1,4 +1,5 @@
 // Late frames, partitions and wrong clocks.
+import { staysDown } from "../../fault/ending.ts";
 import type { TimedFault } from "../../fault/fault.ts";
 import { readMostly } from "../../machine/exercises/data.ts";
 import { expiringKeys } from "../../machine/exercises/deadlines.ts";
@@ -310,7 +311,7 @@ const fastClockInPartition: Scenario = defineScenario({
     { at: 2_000, fault: { verb: "partition", groups: [[0], [1, 2, 3, 4, 5]] } },
     { at: 3_000, fault: { verb: "skew", member: 0, rate: 2 } },
   ],
-  staysDown: [1, 2],
+  ending: staysDown(1, 2),
   chaosMs: [12_000, 12_000],
   calmMs: 3_000,
   script: (run) => {

@@ -27,6 +27,11 @@ const REMOVAL: TimedFault = { at: 100, fault: { verb: "change", change: "remove"
 function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Frame) => void) {
   const { network } = run.world;
   const own = new WeakSet<Uint8Array>();
+  when(
+    run,
+    () => run.world.replicas[B]!.disk.ends.length > 0,
+    () => run.world.replicas[THIEF]!.loseClients(),
+  );
   network.tamper = (bytes, from, to) => {
     if ((from !== THIEF && to !== THIEF) || own.has(bytes) || run.world.replicas[B]!.disk.ends.length === 0)
       return bytes;

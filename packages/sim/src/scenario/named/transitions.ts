@@ -295,7 +295,7 @@ const longPause = defineScenario({
 
 const founderLosesPower = defineScenario({
   name: "founder-loses-power",
-  about: "a founder loses power after it has written a state, and before it has synced a block: it needs no recovery",
+  about: "a founder has applied a commit, and loses power before it has synced a block: it has written no state, and needs no recovery",
   workload: NO_CLIENTS,
   faults: [
     { at: 0, fault: { verb: "slow", member: C, factor: 1, turnMs: 0, syncMs: 5_000, forMs: 500 } },
@@ -308,11 +308,15 @@ const founderLosesPower = defineScenario({
     const { disk } = run.world.replicas[C]!;
     disk.losesUnsynced = true;
     run.submit(A, ["SET", "x", 1]);
-    run.after(499, () => run.note("commits on the disk", disk.state?.index ?? 0));
+    run.after(499, () => {
+      run.note("commits in memory", run.world.replicas[C]!.index);
+      run.note("commits on the disk", disk.state?.index ?? 0);
+    });
     run.after(2_000, () => noteWrite(run, A, "write without the third member"));
   },
   check: (run) => [
-    ...expectNote(run, "commits on the disk", { least: 1 }),
+    ...expectNote(run, "commits in memory", { least: 1 }),
+    ...expectNote(run, "commits on the disk", { most: 0 }),
     ...expectMarks(run, "recovery-started", 0, 0),
     ...expectNote(run, "write without the third member", { most: 200 }),
   ],
