@@ -41,6 +41,8 @@ export class EpochCore {
   #timeWanted: Millis = Number.NEGATIVE_INFINITY;
   #areRoundsWanted = false;
   #isCheckpointWanted = false;
+  /** Bytes of all blocks that have entered the DAG. */
+  acceptedBytes = 0;
 
   constructor(
     { committee, origin, rules, self }: EngineOptions,
@@ -215,6 +217,7 @@ export class EpochCore {
   }
 
   #accepted(block: Block): void {
+    this.acceptedBytes += block.size;
     if (block.position < 0) this.#records.push(block);
     this.log.accepted(block);
     if (block.author !== this.self) return;

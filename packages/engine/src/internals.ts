@@ -95,6 +95,7 @@ export { OwnBlocks } from "./propose/own-blocks.ts";
 export { EngineRuntime } from "./runtime.ts";
 export { EpochSupervisor } from "./supervisor.ts";
 export { Answers } from "./sync/answers.ts";
+export { CatchUp } from "./sync/catch-up.ts";
 export { Recovery } from "./sync/recovery.ts";
 export { ClusterClock } from "./time/cluster-clock.ts";
 export { FIRST_PLACE, type Place, SnapshotReader } from "./transfer/snapshot-reader.ts";

@@ -1,6 +1,8 @@
-// Broken rules without which a quorum does not recover. Random seeds must detect each one.
-import { EpochSupervisor, StateSource, TargetSearch } from "@quorate/engine/internals";
+// Broken rules without which a quorum does not recover.
+import { CatchUp, EpochSupervisor, StateSource, TargetSearch } from "@quorate/engine/internals";
 import { randomOutageScenario } from "../src/scenario/random-outages.ts";
+import { randomTransferScenario } from "../src/scenario/random-transfers.ts";
+import { OUTAGES } from "../src/scenario/named/outages.ts";
 import { Replica } from "../src/world/replica.ts";
 import { type Canary, replace } from "./canary.ts";
 
@@ -17,13 +19,22 @@ export const RECOVERY_CANARIES: readonly Canary[] = [
     ...STOPPED,
     name: "restore-without-point",
     about: "a replica installs a snapshot before the commit point of that snapshot is durable",
+    scenario: () => OUTAGES.find(({ name }) => name === "outage-after-restore")!,
     sabotage: () => replace(EpochSupervisor.prototype, "keepPoint", (_, done) => done()),
   },
   {
     ...STOPPED,
     name: "single-offer",
     about: "a source offers only one state for each request",
+    scenario: randomTransferScenario,
     sabotage: offerOnce,
+  },
+  {
+    ...STOPPED,
+    name: "unearned-turn",
+    about: "a source of blocks keeps its whole turn without a useful block",
+    scenario: () => OUTAGES.find(({ name }) => name === "source-sends-only-proposals")!,
+    sabotage: () => replace(CatchUp.prototype, "earnedMs", Number.POSITIVE_INFINITY),
   },
 ];
 

@@ -8,6 +8,12 @@ import { GONE, type Message, MORE, type Outcome, PARTS_MAX, WANT } from "../mess
 const TIMEOUT_MS = 500;
 /** After this time, the replica changes the source in any case. A Byzantine source could answer slowly without end. */
 const TURN_MS = 10_000;
+/**
+ * In Byzantine mode a source keeps its turn for this time, and then only while the DAG grows at the rate below. Otherwise a
+ * source could hold each of its turns with useless blocks, and the quorum may be waiting for this member.
+ */
+const UNEARNED_MS = 1000;
+const BYTES_PER_MS = 100;
 /** The pause between a complete answer and the next request. */
 const PAUSE_MS = 20;
 /** After a faster answer, the next one may have twice as many parts; after a slower one, half as many. */
@@ -39,7 +45,8 @@ export class CatchUp {
   #askedAt: Millis = 0;
   #heardAt: Millis = 0;
   #parts = 1;
-  #turnEndsAt: Millis = 0;
+  /** When the turn of the source began, and `acceptedBytes` of the core at that time. */
+  #turn = { at: 0, bytes: 0 };
   #lastSource = -1;
   /** Members that answered `GONE` since the last restore, with the own commit index and their round at that time. */
   readonly #forgotten = new Map<AuthorIndex, { readonly index: CommitIndex; readonly round: Round }>();
@@ -148,7 +155,7 @@ export class CatchUp {
     const { farAhead, missing } = this.#core.intake;
     this.wakeAt = Number.POSITIVE_INFINITY;
     if (this.#source === undefined && !this.#isBehind && missing.size === 0 && farAhead === undefined) return;
-    if (now >= Math.min(this.#heardAt + TIMEOUT_MS, this.#turnEndsAt)) this.#source = undefined;
+    if (now >= this.#dueAt) this.#source = undefined;
     if (this.#source === undefined) {
       const source = this.#chooseSource();
       this.#isBehind = source !== undefined;
@@ -158,10 +165,20 @@ export class CatchUp {
         return;
       }
       this.#position = 0;
-      this.#turnEndsAt = now + TURN_MS;
+      this.#turn = { at: now, bytes: this.#core.acceptedBytes };
       this.#ask(source, now);
     }
-    this.wakeAt = this.#heardAt + TIMEOUT_MS;
+    this.wakeAt = this.#dueAt;
+  }
+
+  /** When the source loses its turn, unless more blocks arrive. */
+  get #dueAt(): Millis {
+    return Math.min(this.#heardAt + TIMEOUT_MS, this.#turn.at + Math.min(TURN_MS, this.earnedMs));
+  }
+
+  get earnedMs(): Millis {
+    const { acceptedBytes, committee } = this.#core;
+    return committee.fault.byzantine === 0 ? TURN_MS : UNEARNED_MS + (acceptedBytes - this.#turn.bytes) / BYTES_PER_MS;
   }
 
   #ask(member: AuthorIndex, now: Millis): void {

@@ -26,16 +26,18 @@ export interface RacePlan {
   readonly early: readonly AuthorIndex[];
   /** Whether keep-alives and proposals pass at once. Only the signatures and the certified blocks then wait. */
   readonly passesProposals: boolean;
-  /** A frame waits at most this long. */
-  readonly waitMsMax: Millis;
+  /** A frame waits at most this long: before the first race, and afterwards. */
+  readonly waitMsMax: readonly [Millis, Millis];
 }
+
+export const FOR_EVER: Millis = Number.POSITIVE_INFINITY;
 
 /** No frame ever arrives. */
 export const SILENCE: RacePlan = {
   triggers: [],
   early: [],
   passesProposals: false,
-  waitMsMax: Number.POSITIVE_INFINITY,
+  waitMsMax: [FOR_EVER, FOR_EVER],
 };
 
 const REQUESTS = [TARGET_REQUEST, FRONTIER_REQUEST, RECOVERY_REQUEST, WANT, FOLLOW, ATTEST, END_SIGNATURE];
@@ -47,40 +49,49 @@ export function randomRace(replicas: number, rng: Rng): RacePlan {
     triggers: rng.shuffle(REQUESTS).slice(0, rng.pick([1, 1, 2, 4])),
     early: Array.from({ length: replicas }, (_, member) => member).filter(() => rng.chance(0.5)),
     passesProposals: rng.chance(0.7),
-    waitMsMax: rng.pick([300, 4_000, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]),
+    waitMsMax: [rng.pick([30, 300, 300, FOR_EVER]), rng.pick([300, 4_000, FOR_EVER, FOR_EVER])],
   };
 }
 
 export class Racer implements Gate {
   readonly #events: Events;
   readonly #plan: RacePlan;
+  readonly #write: () => void;
   /** By receiver: the deliveries that wait. */
   readonly #waiting = new Map<AuthorIndex, (() => void)[]>();
+  #hasRaced = false;
 
-  constructor(events: Events, plan: RacePlan) {
+  /** `write` submits a command at the member, so that each round that the member allows makes a commit. */
+  constructor(events: Events, plan: RacePlan, write: () => void) {
+    this.#write = write;
     this.#events = events;
     this.#plan = plan;
   }
 
   pass(to: AuthorIndex, frame: Uint8Array, deliver: () => void): void {
     const { passesProposals, waitMsMax } = this.#plan;
+    const waitMs = waitMsMax[this.#hasRaced ? 1 : 0];
     if (passesProposals && (frame[0] === HEADS || isProposal(frame))) this.#events.after(0, deliver);
     else if (this.#waiting.has(to)) this.#waiting.get(to)!.push(deliver);
     else {
-      this.#waiting.set(to, [deliver]);
-      if (Number.isFinite(waitMsMax)) this.#events.after(waitMsMax, () => this.#release(to));
+      const [waiting, hadRaced] = [[deliver], this.#hasRaced];
+      const isStillDue = (): boolean => this.#waiting.get(to) === waiting && this.#hasRaced === hadRaced;
+      this.#waiting.set(to, waiting);
+      if (waitMs !== FOR_EVER) this.#events.after(waitMs, () => isStillDue() && this.#release(to));
     }
   }
 
   sent(to: AuthorIndex, frame: Uint8Array, arrival: Millis): void {
     const { early, triggers } = this.#plan;
-    if (triggers.includes(frame[0]!))
-      this.#events.at(early.includes(to) ? this.#events.now : arrival + AFTER_MS, () => this.#release(to));
+    if (!triggers.includes(frame[0]!)) return;
+    this.#hasRaced = true;
+    this.#events.at(early.includes(to) ? this.#events.now : arrival + AFTER_MS, () => this.#release(to));
   }
 
   #release(to: AuthorIndex): void {
     const waiting = this.#waiting.get(to) ?? [];
     this.#waiting.delete(to);
     for (const deliver of waiting) deliver();
+    if (waiting.length > 0) this.#write();
   }
 }

@@ -142,7 +142,7 @@ export class Nemesis {
     if (fate === "silent" || fate === "racing") {
       if (!isByzantine && !this.#mayTurn(self)) return false;
       const plan = fate === "silent" ? SILENCE : (race ?? randomRace(replicas.length, rng.fork(`race of ${self}`)));
-      network.gates.set(self, new Racer(events, plan));
+      network.gates.set(self, new Racer(events, plan, () => replica.submitNoise()));
       if (isByzantine) return true;
       this.#turned.add(self);
       replica.loseClients();

@@ -1,7 +1,9 @@
 // Random scenarios in which one replica must catch up: a member that was away or has lost its disk, a learner, or an observer.
 // Links have a bandwidth. The load and the attackers continue until that replica has caught up.
 import { type AuthorIndex, decodeEnd, type Millis } from "@quorate/core";
+import { TARGET_REQUEST } from "@quorate/engine/internals";
 import type { Behaviour } from "../adversary/adversary.ts";
+import { randomRace } from "../adversary/racer.ts";
 import { endlessState } from "../adversary/scripted-source.ts";
 import type { Fault, TimedFault } from "../fault/fault.ts";
 import { createRng, type Rng } from "../rng.ts";
@@ -46,7 +48,8 @@ interface Load {
 
 export function randomTransferScenario(seed: number | string): Scenario {
   const rng = createRng(seed).fork("transfers");
-  const shape = rng.pick([catchingUp, catchingUp, catchingUp, catchingUp, catchingUp, turncoat, turncoat, distant]);
+  const drawn = rng.pick([catchingUp, catchingUp, catchingUp, catchingUp, catchingUp, turncoat, turncoat, distant]);
+  const shape = rng.fork("needed").chance(0.2) ? needed : drawn;
   return defineScenario({
     name: "transfers",
     about: "everything is drawn from the seed, and a replica must catch up under load",
@@ -140,6 +143,23 @@ function catchingUp(rng: Rng): Partial<Scenario> {
       };
       if (losesSources) run.after(at, () => when(run, hasManifest, loseSources));
     },
+  };
+}
+
+/** The member returns only when another one has turned Byzantine. Until it has its snapshot, that one is part of each quorum. */
+function needed(rng: Rng): Partial<Scenario> {
+  const [faulty, early] = rng.shuffle([0, 1, 2]) as [AuthorIndex, AuthorIndex];
+  const ending = randomEnding({ faulty: [faulty], idleShare: 0.2, flushEveryMs: 400 }, rng);
+  const race = { ...randomRace(MEMBERS, rng), ...(rng.chance(0.6) && { triggers: [TARGET_REQUEST], early: [early] }) };
+  const fates = rng.chance(0.7) ? [{ member: faulty, fate: "racing" } as const] : ending.fates;
+  const load = { keys: rng.pick([5, 50]), valueBytes: rng.pick([10, 500]), everyMs: 25 };
+  return {
+    fault: { crash: 0, byzantine: 1 },
+    faults: [{ at: FILLED_MS, fault: { verb: "crash", member: AWAY, power: false } }],
+    chaosMs: [2_500, 20_000],
+    rounds: 80,
+    ending: { ...ending, fates, race },
+    script: (run) => writeUntilCaughtUp(run, load),
   };
 }
 

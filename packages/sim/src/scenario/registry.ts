@@ -16,6 +16,7 @@ import { LONE_SOURCES } from "./named/lone-sources.ts";
 import { MACHINE } from "./named/machine.ts";
 import { OBSERVERS } from "./named/observers.ts";
 import { OLD_SNAPSHOTS } from "./named/old-snapshots.ts";
+import { OUTAGES } from "./named/outages.ts";
 import { PARTIAL_COPIES } from "./named/partial-copies.ts";
 import { RECEIPTS } from "./named/receipts.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
@@ -47,6 +48,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...FALSE_STATES,
   ...OLD_SNAPSHOTS,
   ...LONE_SOURCES,
+  ...OUTAGES,
   hastyChanges,
   ...UPGRADES,
   ...OBSERVERS,

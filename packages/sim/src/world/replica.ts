@@ -216,6 +216,11 @@ export class Replica implements Endpoint {
     for (const answer of [...this.#open]) answer({ kind: "unknown" });
   }
 
+  /** Submits bytes that are no command. They make a commit, and have no effect on the state. */
+  submitNoise(): void {
+    this.#enter(() => this.#runtime!.submit(Uint8Array.of(0xff), { reply: () => undefined, fail: () => undefined }));
+  }
+
   pause(): boolean {
     if (this.#state !== "running") return false;
     this.#state = "paused";

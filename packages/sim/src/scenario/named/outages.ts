@@ -1,0 +1,177 @@
+// A member needs a snapshot, and the quorum needs that member.
+import type { AuthorIndex, Millis } from "@quorate/core";
+import { TARGET_REQUEST } from "@quorate/engine/internals";
+import { FOR_EVER } from "../../adversary/racer.ts";
+import type { Ending } from "../../fault/ending.ts";
+import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
+import { expectMarks, expectNote, expectThat, keepWriting, when } from "./expect.ts";
+
+const [A, B, C, D] = [0, 1, 2, 3];
+const PROGRESS_MS: Millis = 10_000;
+const WRITES_MS: Millis = 2_500;
+const BYZANTINE: Partial<Scenario> = { stakes: equalStakes(4), fault: { crash: 0, byzantine: 1 } };
+
+/** `behind` crashes at the start. Member A writes until the other members have deleted the blocks that `behind` needs. */
+function outage(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>, behind: AuthorIndex, ending: Ending) {
+  return defineScenario({
+    rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+    workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+    noticeMs: [20, 50],
+    faults: [{ at: 0, fault: { verb: "crash", member: behind, power: false } }],
+    chaosMs: [WRITES_MS + 500, WRITES_MS + 500],
+    ending: { progressMs: PROGRESS_MS, ...ending },
+    check: (run) => expectMarks(run, "snapshot-restored", 1),
+    ...parts,
+    script(run) {
+      for (const { disk } of run.replicas) disk.losesUnsynced = true;
+      run.after(WRITES_MS, keepWriting(run, [A]));
+      parts.script?.(run);
+    },
+  });
+}
+
+const idleOutage = outage(
+  {
+    name: "outage-when-idle",
+    about: "a member is far behind, the other two lose power while idle, and one stays down: the quorum commits again",
+  },
+  C,
+  { idleMs: 500, fates: [{ member: B, fate: "down" }] },
+);
+
+const idleOutageEmpty = outage(
+  { name: "outage-with-empty-disk", about: "the same while that member returns with an empty disk" },
+  C,
+  { idleMs: 500, fates: [{ member: B, fate: "empty" }] },
+);
+
+const idleOutageByzantine = outage(
+  { name: "outage-byzantine", about: "the same with four members, of which one is silent afterwards", ...BYZANTINE },
+  D,
+  { idleMs: 500, fates: [{ member: B, fate: "silent" }] },
+);
+
+/** Member A loses its state too. That exceeds the fault bounds, but the logs of a quorum and one state are left. */
+const outageAfterRestore = outage(
+  {
+    name: "outage-after-restore",
+    about: "a member loses power directly after a snapshot, and is then the only source: it still has the commit point",
+    script(run) {
+      const { replicas } = run.world;
+      const afterRestore = (): void => {
+        run.note("restored", 1);
+        replicas[C]!.crash();
+        replicas[A]!.crash();
+        replicas[A]!.disk.loseState();
+        replicas[B]!.crash();
+        for (const member of [A, C]) replicas[member]!.start();
+      };
+      run.after(WRITES_MS + 200, () => replicas[C]!.start());
+      onMark(run, "snapshot-restored", afterRestore);
+    },
+    check: (run) => expectNote(run, "restored", { least: 1 }),
+  },
+  C,
+  { fates: [{ member: B, fate: "down" }] },
+);
+
+/** Calls `then` in the same millisecond in which a replica reaches the mark for the first time, before any sync ends. */
+function onMark(run: ScenarioRun, mark: string, then: () => void): void {
+  const { onMark: before } = run.recorder;
+  run.recorder.onMark = (member, reached) => {
+    before(member, reached);
+    if (reached !== mark) return;
+    run.recorder.onMark = before;
+    run.after(0, then);
+  };
+}
+
+const racedOffers = outage(
+  {
+    name: "raced-offers",
+    about: "a member times its frames so that each request finds the honest members at different commits: they still agree",
+    ...BYZANTINE,
+  },
+  D,
+  {
+    lateMs: 1_000,
+    fates: [{ member: B, fate: "racing" }],
+    race: { triggers: [TARGET_REQUEST], early: [C], passesProposals: true, waitMsMax: [300, FOR_EVER] },
+  },
+);
+
+const idleSource = outage(
+  {
+    name: "source-sends-only-proposals",
+    about: "a member is asked for blocks, and sends only its proposals: it loses its turn after a second",
+    ...BYZANTINE,
+  },
+  D,
+  {
+    lateMs: 1_000,
+    fates: [{ member: B, fate: "racing" }],
+    race: { triggers: [], early: [], passesProposals: true, waitMsMax: [FOR_EVER, FOR_EVER] },
+  },
+);
+
+const twoCorruptStates = defineScenario({
+  name: "two-corrupt-states",
+  about: "two members of three lose their states and keep their logs: each takes a snapshot, and needs no recovery",
+  rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+  ending: { fates: [], progressMs: PROGRESS_MS },
+  script(run) {
+    run.after(1_500, () => {
+      for (const replica of [A, B].map((member) => run.world.replicas[member]!)) {
+        replica.crash();
+        replica.disk.loseState();
+        run.after(100, () => replica.start());
+      }
+    });
+  },
+  check: (run) => [...expectMarks(run, "state-behind-log", 2, 2), ...expectMarks(run, "recovery-started", 0, 0)],
+});
+
+const noUsableSnapshot = outage(
+  {
+    name: "no-usable-snapshot",
+    about: "a member has lost its state, and reaches only a member that is far behind: it reports why it has no snapshot",
+    chaosMs: [WRITES_MS + 8_000, WRITES_MS + 8_000],
+    script(run) {
+      const [first, second, third] = run.world.replicas;
+      run.after(WRITES_MS + 200, () => {
+        for (const replica of [first!, second!]) replica.crash();
+        first!.disk.loseState();
+        for (const replica of [first!, third!]) replica.start();
+        when(
+          run,
+          () => first!.runtime?.snapshotProblem?.why === "no-offer",
+          () => run.note("reported", 1),
+        );
+      });
+    },
+    check: (run) => [
+      ...expectMarks(run, "snapshot-unavailable", 1),
+      ...expectNote(run, "reported", { least: 1 }),
+      ...expectThat(
+        run.replicas.every(({ runtime }) => runtime?.snapshotProblem === undefined),
+        "no-progress",
+        "a replica still reports a problem",
+      ),
+    ],
+  },
+  C,
+  { fates: [] },
+);
+
+export const OUTAGES: readonly Scenario[] = [
+  idleOutage,
+  idleOutageEmpty,
+  idleOutageByzantine,
+  outageAfterRestore,
+  racedOffers,
+  idleSource,
+  twoCorruptStates,
+  noUsableSnapshot,
+];
