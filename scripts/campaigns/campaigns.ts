@@ -6,6 +6,7 @@ import {
   RUN_MARKS,
   randomMachineScenario,
   randomMemberScenario,
+  randomOutageScenario,
   randomScenario,
   randomTransferScenario,
   randomUpgradeScenario,
@@ -114,6 +115,14 @@ export const transfers: Campaign = {
   run: (from, to) => runSeeds(from, to, randomTransferScenario),
   report: reportSeeds,
   check: (counts) => missedMarks(marksOf(counts), "transfers").map((mark) => `no seed reached the mark ${mark}`),
+};
+
+export const outages: Campaign = {
+  about: "a quorum recovers from an outage while the other members stay faulty, with the default limits",
+  to: 3_000,
+  size: 25,
+  run: (from, to) => runSeeds(from, to, randomOutageScenario),
+  report: reportSeeds,
 };
 
 export const upgrade: Campaign = {

@@ -14,6 +14,7 @@ export const {
   missedMarks,
   randomMachineScenario,
   randomMemberScenario,
+  randomOutageScenario,
   randomScenario,
   randomTransferScenario,
   randomUpgradeScenario,

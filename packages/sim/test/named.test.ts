@@ -11,6 +11,8 @@ const SAMPLE = [
   "lost-disk-of-three",
   "snapshot-during-recovery",
   "restart-during-second-recovery",
+  "outage-when-idle",
+  "raced-offers",
   "grow-and-shrink",
   "lost-disk-in-new-epoch",
   "padded-signatures",

@@ -138,7 +138,8 @@ export class Nemesis {
     const { coalition, events, network, replicas, rng } = this.#world;
     const { disk, self } = replica;
     const isByzantine = coalition.members.includes(self);
-    if (self >= this.operator.roster.nextNumber) return false;
+    // The operator waits for a learner, so a learner must be able to catch up.
+    if (this.isGone(self) && !(replica.isUp && (fate === "empty" || fate === "stateless"))) return false;
     if (fate === "silent" || fate === "racing") {
       if (!isByzantine && !this.#mayTurn(self)) return false;
       const plan = fate === "silent" ? SILENCE : (race ?? randomRace(replicas.length, rng.fork(`race of ${self}`)));
