@@ -64,6 +64,7 @@ export {
   PUBLIC_KEY_BYTES,
   readEpoch,
   readMember,
+  removesKey,
   writeEpoch,
   writeMember,
 } from "./committee/epoch.ts";

@@ -586,7 +586,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   /**
    * Whether the newest epoch may be unable to begin unless a former member supplies this replica. Such a member's key may be stolen,
-   * and in crash mode its thief can match the End's digest. A member that has lost its state gets it from the other new members.
+   * and its thief can waste the time of a copy. A member that has lost its state gets it from the other new members.
    */
   get #needsFormerMembers(): boolean {
     const { self } = this.#ends;
@@ -609,9 +609,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return this.#maySupply && this.isStateProven;
   }
 
-  /** A member that may be Byzantine in one epoch can supply a false state under the rule of an earlier epoch. */
+  /** A Byzantine member, or the thief of a removed key, can supply a false state under the rule of an earlier epoch. */
   get isStateProven(): boolean {
-    return this.#provenRound >= firstRoundOf(this.#ends.lastByzantine);
+    return this.#provenRound >= firstRoundOf(this.#ends.distrusting);
   }
 
   get isStateDiscarded(): boolean {
@@ -619,22 +619,23 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * A state without its proof stays readable from one Byzantine epoch to the next. Otherwise each change of the members would
-   * refuse some stale reads.
+   * A state without its proof stays readable from one Byzantine epoch to the next, and in crash mode while the replica serves.
+   * Otherwise each change of the members would refuse some stale reads.
    */
   get isStateSuspect(): boolean {
     if (this.isStateDiscarded || this.isTooWeak) return true;
     if (this.isStateProven) return false;
-    const least = Math.max(1, this.#options.tuning.byzantineMin);
+    const isServingInCrashMode = this.#ends.distrusting.fault.byzantine === 0 && serves(this.availability);
+    const least = Math.max(isServingInCrashMode ? 0 : 1, this.#options.tuning.byzantineMin);
     return this.#ends.bounds.findLast((_, epoch) => firstRoundOf({ epoch }) <= this.#provenRound)! < least;
   }
 
-  /** Keeps a state that has reached the last End only if that End or the newest committee proves it. */
+  /** Keeps a state that has reached the distrusting epoch only if the End before it, or a committee since then, proves the state. */
   #proveState(): void {
-    const [follower, history, { epoch, start }] = [this.#follower, this.#history, this.epoch];
+    const [follower, history, { epoch, start }] = [this.#follower, this.#history, this.#ends.distrusting];
     if (this.isStateProven || follower.isDiscarded || history.index < start) return;
-    const isAttested = follower.restoredIn === epoch;
-    if (!(history.index === start ? history.digest() === this.#ends.last!.digest : isAttested)) {
+    const isAttested = (follower.restoredIn ?? -1) >= epoch;
+    if (!(history.index === start ? history.digest() === this.#ends.provenDigest : isAttested)) {
       this.#mark("follower-state-discarded", { epoch, commit: history.index });
       follower.discardState();
       this.#stopTransfer();
@@ -647,7 +648,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     // Queued commits, an open transfer and a commit point may stem from the earlier epoch.
     this.#stopFollowing();
     if (!isAttested) follower.restoredAt = undefined;
-    this.#provenRound = firstRoundOf(this.epoch);
+    this.#provenRound = firstRoundOf({ epoch: this.#ends.epochOf(history.index + 1) });
     this.#ports.log.append(this.#provenRound, BEGUN);
     // A runtime syncs the log before it applies a commit. If a follower loses the record, it only takes another snapshot.
     if (this.role !== "member") this.#ports.log.sync(() => undefined);
@@ -870,8 +871,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #follow(now: Millis): void {
     const [follower, history] = [this.#follower, this.#history];
     const isEndless = (this.role === "learner" || this.role === "observer") && this.isStateProven;
-    const until = isEndless ? Number.POSITIVE_INFINITY : this.epoch.start;
-    const hasMore = follower.apply(until);
+    const until = (): CommitIndex => (isEndless ? Number.POSITIVE_INFINITY : this.#followedEpoch.start);
+    const hasMore = follower.apply(until());
     if (hasMore) this.#plan();
     if (hasMore || history.partial !== undefined) {
       // The next turn that reaches them sets their timers again.
@@ -882,7 +883,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (this.role === "learner") this.#handover.abandon();
     this.#proveState();
     if (this.isTooWeak) this.#awaitStrongerEpoch();
-    else if (history.index >= until && !follower.isDiscarded) {
+    else if (history.index >= until() && !follower.isDiscarded) {
       this.#stopFollowing();
       this.#handover.passed();
       if (this.role === "member" && this.#mayRun() && this.#limitProof()) this.#startRuntime();
@@ -890,7 +891,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#stopFollowing();
       this.#handover.abandon();
     } else if (this.#isLogUsed() && this.#limitProof()) {
-      if (!this.#stateReceiver.isCopying) follower.run(now, until);
+      if (!this.#stateReceiver.isCopying) follower.run(now, until());
       else follower.pause();
       const indexMin = Math.max(follower.index + 1, this.#resumableIndex);
       const restored = this.#runTransfer(follower.needsState, { indexMin, needsPoint: this.role === "member" }, now);
@@ -898,6 +899,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       // A source without a quorum has no newer commit, but the cluster may have many.
       if (isEndless && follower.isCaughtUp && now - follower.currentAt < CURRENT_MS) this.#askForSeat(now);
     } else this.#stateReceiver.wakeAt = Number.POSITIVE_INFINITY;
+  }
+
+  /** The follower stops before this epoch. A state without a proof first stops at the End that can prove it. */
+  get #followedEpoch(): Epoch {
+    return this.isStateProven || this.isStateDiscarded ? this.epoch : this.#ends.distrusting;
   }
 
   /** Under the rule of such an epoch, a single faulty member could supply false blocks, commits or states. */

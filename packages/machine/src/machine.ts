@@ -66,7 +66,7 @@ export interface MachineOptions {
   readonly config?: Partial<MachineConfig>;
   /** Default: the fast digester, for crash mode. */
   readonly digester?: Digester;
-  /** The digester after a change of the fault model. Default: the fast one. */
+  /** The digester of the other fault model. Crash mode also uses it for the removal of a key. Default: the fast one. */
   readonly otherDigester?: Digester;
   /** Default: one member, and no signature is valid. */
   readonly cluster?: Cluster;
@@ -182,10 +182,10 @@ export class Machine {
     ({ index: this.#index, parts: this.#parts, runner: this.#runner, reader: this.#reader } = this.#open());
   }
 
-  /** Whether the digester is not that of the fault model that the cluster has, or prepares. */
+  /** Whether the state lacks the digester that its fault model, or a change that it prepares, needs. */
   get #isChangingDigester(): boolean {
-    const { digests, members } = this.#parts;
-    return digests.isMoving || digests.digester !== members.roster.digester;
+    const { digests, members, meta } = this.#parts;
+    return digests.isMoving || digests.digester !== members.digesterAt(meta.time);
   }
 
   /** The observer must not change anything: it is called on this replica only. */
@@ -362,11 +362,16 @@ export class Machine {
     parts.log.seal(context.index, context.time);
     parts.projections.seal();
     parts.allowances.seal();
-    parts.members.seal();
+    // The End of this commit must prove the state against the thief of the removed key.
+    const removesKey = parts.members.seal();
+    const digester = removesKey ? parts.members.digesterOf(true) : parts.members.digesterAt(context.time);
     parts.digests.add(context, replies);
-    const isChangingDigester = this.#isChangingDigester;
+    const isChangingDigester = parts.digests.isMoving || parts.digests.digester !== digester;
     if (parts.flusher.isFull || isFlushDue || isChangingDigester || isRaised) yield* parts.flusher.flush(context.index);
-    if ((isChangingDigester && parts.digests.move(context.index)) || isRaised) this.#reopen();
+    if (removesKey && parts.digests.digester !== digester) {
+      yield* parts.digests.moveAtOnce(context.index);
+      this.#reopen();
+    } else if ((isChangingDigester && parts.digests.move(context.index, digester)) || isRaised) this.#reopen();
     this.#index = context.index;
     this.messages = parts.messages.splice(0);
     this.commandCount = runner.commandCount;

@@ -9,6 +9,7 @@ import { OK } from "../src/base/reply.ts";
 import { restoreAsNew } from "../src/machine-snapshot.ts";
 import { cryptographicDigester } from "../src/store/cryptographic-digester.ts";
 import { fastDigester } from "../src/store/digester.ts";
+import { Digests } from "../src/store/digests.ts";
 import { LargeHashes } from "../src/store/large-hashes.ts";
 import { MemoryStore } from "../src/store/memory-store.ts";
 import { Key, VoteDriver } from "./polls/fixtures.ts";
@@ -304,6 +305,93 @@ describe("a change of the fault model", () => {
       expect([steady.machine.scrub(), disturbed.machine.scrub()]).toEqual([true, true]);
     });
     fc.assert(property, { numRuns: 2, seed: SEED });
+  });
+});
+
+describe("the removal of a key in crash mode", () => {
+  const cryptographic = cryptographicDigester((bytes) => createHash("sha256").update(bytes).digest());
+  const four = (store?: MemoryStore): Driver =>
+    new Driver({ cluster: clusterOf(4), otherDigester: cryptographic, ...(store && { store }) });
+  const isCryptographic = ({ machine }: Driver): boolean => machine.digest.length === 64;
+  const fill = (driver: Driver, valueBytes: number): void =>
+    void driver.commit(Array.from({ length: 3_000 }, (_, at) => ["SET", `k${at}`, "v".repeat(valueBytes)]));
+  const finishWork = (driver: Driver): void => {
+    while (driver.machine.nextDeadline === driver.machine.time + 1) driver.commit([]);
+  };
+
+  /** Each one prepares a change, and returns a function that attempts it and returns the reply. */
+  const CHANGES: Readonly<Record<string, (driver: Driver) => () => string>> = {
+    removal: (driver) => () => driver.cli("MEMBER.REMOVE r4"),
+    rotation: (driver) => () => driver.cli(`MEMBER.SET r4 KEY ${key(9)} ${signature(9)}`),
+    replacement(driver) {
+      for (const line of [invite("r4", "REPLACE r4"), join("r4", 9)]) driver.cli(line);
+      return () => driver.cli(ready("r4", 9, driver.machine));
+    },
+  };
+
+  it.each(Object.keys(CHANGES))(
+    "a %s ends the epoch at once with a cryptographic digest if the state is small",
+    (name) => {
+      const driver = four();
+      fill(driver, 1);
+      expect(CHANGES[name]!(driver)()).toBe("(integer) 1");
+      expect([isCryptographic(driver), driver.machine.scrub()]).toEqual([true, true]);
+      finishWork(driver);
+      expect([isCryptographic(driver), driver.machine.scrub()]).toEqual([false, true]);
+    },
+  );
+
+  it.each(Object.keys(CHANGES))("a %s waits until ordinary commits have hashed a large state", (name) => {
+    let driver = four();
+    fill(driver, 1_000);
+    CHANGES[name]!(driver);
+    const atOnce = vi.spyOn(Digests.prototype, "moveAtOnce");
+    onTestFinished(() => atOnce.mockRestore());
+    let attempts = 1;
+    for (; CHANGES[name]!(driver)() === "PREPARING"; attempts++) {
+      expect(describeEpoch(driver)).toBe("0: r1#0 r2#1 r3#2 r4#3; 1 0");
+      driver.machine.flush();
+      driver = four(driver.store as MemoryStore);
+    }
+    expect(attempts).toBeGreaterThan(1);
+    expect([driver.machine.membership.epoch, atOnce.mock.calls.length]).toEqual([1, 0]);
+    expect([isCryptographic(driver), driver.machine.scrub()]).toEqual([true, true]);
+    finishWork(driver);
+    expect([isCryptographic(driver), driver.machine.scrub()]).toEqual([false, true]);
+  });
+
+  it("needs no preparation while the state still has the cryptographic digest of the last removal", () => {
+    const driver = four();
+    fill(driver, 1_000);
+    while (driver.cli("MEMBER.REMOVE r4") === "PREPARING");
+    driver.commit([]);
+    expect(driver.cli("MEMBER.REMOVE r3 FORCE")).toBe("(integer) 2");
+    expect([isCryptographic(driver), driver.machine.scrub()]).toEqual([true, true]);
+  });
+
+  it("counts the records of modules for the size of the state", () => {
+    const driver = four();
+    for (let at = 0; at < 50; at++) driver.run("SCRIPT", "LOAD", `return ${at} --${"x".repeat(50_000)}`);
+    expect(driver.cli("MEMBER.REMOVE r4")).toBe("PREPARING");
+  });
+
+  it("returns to the checksum if the command is not repeated for an hour", () => {
+    const driver = four();
+    fill(driver, 1_000);
+    driver.cli("MEMBER.REMOVE r4");
+    finishWork(driver);
+    expect(isCryptographic(driver)).toBe(true);
+    driver.time += 3_600_000;
+    driver.commit([]);
+    finishWork(driver);
+    expect([isCryptographic(driver), driver.machine.membership.epoch]).toEqual([false, 0]);
+  });
+
+  it("keeps the checksum for a change that removes no key", () => {
+    const driver = four();
+    fill(driver, 1_000);
+    expect(add(driver, "r5", 5)).toBe("(integer) 1");
+    expect(isCryptographic(driver)).toBe(false);
   });
 });
 

@@ -12,6 +12,7 @@ import {
   statementOf,
   TargetSearch,
 } from "@quorate/engine/internals";
+import { BASIC_WORKLOAD } from "../src/machine/machine-workload.ts";
 import { findScenario } from "../src/scenario/registry.ts";
 import { CLUSTER, toyKey, toyKeys } from "../src/world/toy-crypto.ts";
 import { type Canary, replace } from "./canary.ts";
@@ -126,6 +127,34 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     about: "a member keeps a state that it has received under the rule of an earlier epoch",
     scenario: named("false-state-after-end"),
     sabotage: () => replace(EpochSupervisor.prototype, "isStateProven", true),
+    report: /\d+ false reads/,
+  },
+  {
+    name: "checksum-in-end",
+    about: "the End that removes a key has only the checksum of crash mode",
+    scenario: named("stolen-key-after-end"),
+    broken: { uses: BASIC_WORKLOAD },
+    report: /\d+ false reads/,
+  },
+  {
+    name: "state-of-removed-key-kept",
+    about: "in crash mode, a member keeps a state that a key has supplied before the member knew of its removal",
+    scenario: named("stolen-key-after-lost-disk"),
+    sabotage: () => replace(EpochSupervisor.prototype, "isStateProven", true),
+    report: /false reads|has kept the false state/,
+  },
+  {
+    name: "checksum-proves-state",
+    about: "the checksum in a later End proves a state from before the removal of a key",
+    scenario: named("stolen-key-before-two-ends"),
+    sabotage() {
+      const { add } = Ends.prototype;
+      replace(Ends.prototype, "add", function (this: Ends, bytes) {
+        add.call(this, bytes);
+        this.distrusting = this.epoch;
+        this.provenDigest = this.last!.digest;
+      });
+    },
     report: /\d+ false reads/,
   },
   {

@@ -359,7 +359,7 @@ export class ProcessCluster {
     let reply = "";
     const isAnswered = async (): Promise<boolean> => {
       reply = await client.run(...words);
-      return !reply.startsWith("-TRYAGAIN NOQUORUM");
+      return !reply.startsWith("-TRYAGAIN NOQUORUM") && !reply.includes("PREPARING");
     };
     await waitUntil(isAnswered, () => `a quorum: ${reply}`, this.#parts.readyMs);
     client.close();

@@ -175,5 +175,10 @@ function nextLocalName({ faults }: ServerContext, { joining, members }: Roster):
 /** Resolves with the integer that the command returns. */
 async function run(exchange: Exchange, ...words: readonly Word[]): Promise<number> {
   const { reply } = await runCommand(exchange, { words: commandWords(...words), options: {} });
+  if (reply.kind === "simple" && reply.text === "PREPARING")
+    throw problem(
+      "PREPARING",
+      "the replicas hash their state before the member leaves; repeat the request in a moment",
+    );
   return reply.kind === "integer" ? Number(reply.value) : 0;
 }

@@ -28,7 +28,7 @@ async function request(method, path, body) {
   const answer = await response.json();
   if (response.status === 401 || response.status === 403)
     fail(`the cluster refuses admin-token (${answer.detail}); put a token of an administrator into the Secret`);
-  if (!response.ok) throw new Error(answer.detail);
+  if (!response.ok) throw Object.assign(new Error(answer.detail), { code: answer.code });
   return answer;
 }
 
@@ -60,6 +60,8 @@ for (let end = performance.now() + FIRST_ANSWER_MS; ; await setTimeout(1_000)) {
     if (!(await removeOne(report))) break;
     end = performance.now() + STEP_MS;
   } catch (error) {
+    // The replicas hash their state before a removal, and that takes as long as the state is large.
+    if (error.code === "PREPARING") end = performance.now() + STEP_MS;
     if (performance.now() < end) continue;
     const why = error.cause?.code ?? error.message;
     if (hasAnswered) fail(`cannot remove a member: ${why}`);

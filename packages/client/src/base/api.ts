@@ -335,7 +335,10 @@ export type MemberChange =
   | { readonly kind: "remove"; readonly name: string }
   | { readonly kind: "set"; readonly name: string; readonly stake?: number; readonly address?: string };
 
-/** The body of `POST /v1/members`. Without `force`, a change with risks is refused with the code `NEEDSFORCE`. */
+/**
+ * The body of `POST /v1/members`. Without `force`, a change with risks is refused with the code `NEEDSFORCE`. Repeat a removal that
+ * is refused with the code `PREPARING`.
+ */
 export type MemberChangeRequest = MemberChange & {
   readonly force?: boolean;
   /** For `add` and `replace`: how long the token is valid. Default: one hour. */

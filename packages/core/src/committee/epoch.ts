@@ -1,5 +1,5 @@
 // An epoch is a part of the log with one committee. The state machine decides the epochs, and the engine runs them.
-import { decodeUtf8, encodeUtf8 } from "../bytes.ts";
+import { decodeUtf8, encodeUtf8, equalBytes } from "../bytes.ts";
 import type { Reader } from "../codec/reader.ts";
 import type { Writer } from "../codec/writer.ts";
 import type { CommitIndex, MemberNumber, Millis } from "../ids.ts";
@@ -74,6 +74,11 @@ export function firstEpoch({
     })),
     spares: [],
   };
+}
+
+/** Whether a key of the first committee has no seat in the second one: after a removal, a replacement or a rotation. */
+export function removesKey(before: Pick<Epoch, "members">, after: Pick<Epoch, "members">): boolean {
+  return before.members.some((old) => !after.members.some(({ publicKey }) => equalBytes(publicKey, old.publicKey)));
 }
 
 /** The canonical encoding. */

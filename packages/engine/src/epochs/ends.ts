@@ -6,6 +6,7 @@ import {
   type CommitIndex,
   type Committee,
   createCommittee,
+  type Digest,
   decodeEnd,
   type End,
   type EndHeader,
@@ -16,6 +17,7 @@ import {
   invariant,
   isEndOf,
   type MemberNumber,
+  removesKey,
   signedStake,
 } from "@quorate/core";
 import type { Keys } from "../supervisor-interface.ts";
@@ -48,8 +50,13 @@ export class Ends {
   lastSeat: { readonly epoch: number; readonly member: EpochMember } | undefined;
   /** The members of all epochs. */
   readonly numbers: Set<MemberNumber> = new Set();
-  /** The newest epoch with a Byzantine bound; the first epoch if there is none. */
-  lastByzantine: Epoch;
+  /**
+   * The newest epoch that distrusts a key which an earlier epoch may have trusted, because it has a Byzantine bound or has removed
+   * the key. Otherwise the first epoch. A state from before this epoch needs a proof.
+   */
+  distrusting: Epoch;
+  /** The digest in the End before that epoch. The machine makes it a cryptographic one; other Ends may have a checksum. */
+  provenDigest: Digest | undefined;
   /** By epoch: its Byzantine bound. */
   readonly bounds: number[] = [];
   /** By epoch: the last commit of the epoch before. */
@@ -61,7 +68,7 @@ export class Ends {
   constructor(cluster: string, first: Epoch, keys: Keys) {
     this.#cluster = cluster;
     this.#keys = keys;
-    this.epoch = this.lastByzantine = first;
+    this.epoch = this.distrusting = first;
     this.committee = createCommittee(first);
     this.#enter(first);
   }
@@ -95,6 +102,10 @@ export class Ends {
     this.#encoded.push(bytes);
     this.previous = this.epoch;
     this.last = end;
+    if (end.next.fault.byzantine > 0 || removesKey(this.epoch, end.next)) {
+      this.distrusting = end.next;
+      this.provenDigest = end.digest;
+    }
     this.committee = createCommittee(end.next);
     this.#signing = undefined;
     this.#unchecked.clear();
@@ -139,7 +150,6 @@ export class Ends {
     this.epoch = epoch;
     this.#starts.push(epoch.start);
     this.bounds.push(epoch.fault.byzantine);
-    if (epoch.fault.byzantine > 0) this.lastByzantine = epoch;
     for (const { number } of epoch.members) this.numbers.add(number);
     this.self = epoch.members.find(({ publicKey }) => this.#keys.owns(publicKey));
     if (this.self !== undefined) this.lastSeat = { epoch: epoch.epoch, member: this.self };

@@ -27,6 +27,7 @@ export interface RecordUsage {
 }
 
 const NOTHING: RecordUsage = { count: 0, bytes: 0 };
+const ROWS_MAX = 256;
 
 export const packPayer = ({ owner, tenant }: Payer): ByteString => signedVarint(owner) + varint(tenant);
 
@@ -38,7 +39,7 @@ const kindKey = (kind: string, { owner, tenant }: Payer): ByteString =>
   (owner === NO_USER ? `qn${varint(tenant)}` : `qo${signedVarint(owner)}`) + kind;
 const tenantKey = (tenant: number): ByteString => `qt${varint(tenant)}`;
 
-/** To read costs no steps. */
+/** To read one row costs no steps. */
 export class UsageTable {
   readonly #batch: Batch;
 
@@ -52,6 +53,12 @@ export class UsageTable {
 
   ofTenant(tenant: number): RecordUsage {
     return this.#read(tenantKey(tenant));
+  }
+
+  /** The size of all records of modules; `Infinity` if they have too many owners and kinds for one read. */
+  totalBytes(): number {
+    const rows = this.#batch.range({ from: "qn", to: "qp", limit: ROWS_MAX });
+    return rows.length === ROWS_MAX ? Infinity : rows.reduce((sum, [key]) => sum + this.#read(key).bytes, 0);
   }
 
   add(kind: string, payer: Payer, count: number, bytes: number): void {

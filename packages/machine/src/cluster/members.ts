@@ -23,6 +23,7 @@ import {
   Reader,
   readEpoch,
   readMember,
+  removesKey,
   Writer,
   writeEpoch,
   writeMember,
@@ -85,8 +86,10 @@ export interface Roster extends Membership {
   /** Expired ones stay until the next invitation. */
   readonly invitations: readonly Invitation[];
   readonly nextNumber: MemberNumber;
-  /** The digester that the state has or changes to: 0 for the fault model of the genesis, and 1 for the other one. */
+  /** The digester of the fault model that the cluster has or prepares: 0 for that of the genesis, and 1 for the other one. */
   readonly digester: 0 | 1;
+  /** Until this log time, the cluster prepares the removal of a key, and so uses the cryptographic digester. Otherwise 0. */
+  readonly preparesUntil: Millis;
 }
 
 export const presentObservers = ({ observers }: Roster): readonly Observer[] =>
@@ -100,6 +103,8 @@ export class Members {
   areSelected = false;
   readonly #batch: Batch;
   readonly #first: Roster;
+  /** After the last complete commit. */
+  #sealed: Roster;
   /** Valid while its record is the current one. */
   #decoded: { readonly record: ByteString; readonly roster: Roster } | undefined;
 
@@ -112,14 +117,30 @@ export class Members {
       invitations: [],
       observers: [],
       digester: 0,
+      preparesUntil: 0,
       nextNumber: cluster.first.members.length,
     };
-    this.isByzantine = this.roster.fault.byzantine > 0;
+    this.#sealed = this.roster;
+    this.isByzantine = this.#sealed.fault.byzantine > 0;
   }
 
-  /** Ends a commit. */
-  seal(): void {
-    this.isByzantine = this.roster.fault.byzantine > 0;
+  /** Ends a commit. Returns whether the commit has taken the seat of a key. */
+  seal(): boolean {
+    const [before, after] = [this.#sealed, this.roster];
+    this.#sealed = after;
+    this.isByzantine = after.fault.byzantine > 0;
+    return after.epoch !== before.epoch && removesKey(before, after);
+  }
+
+  /** The digester of Byzantine mode is the cryptographic one. */
+  digesterOf(isByzantine: boolean): 0 | 1 {
+    return isByzantine === this.cluster.first.fault.byzantine > 0 ? 0 : 1;
+  }
+
+  /** The digester that the state must have, or change to, at this log time. */
+  digesterAt(time: Millis): 0 | 1 {
+    const { digester, preparesUntil } = this.roster;
+    return time < preparesUntil ? this.digesterOf(true) : digester;
   }
 
   /** Costs no steps, because the record has a small limit. */
@@ -131,9 +152,7 @@ export class Members {
   }
 
   /** Changes what the engine does not need for the present epoch. */
-  update(
-    changes: Partial<Pick<Roster, "digester" | "invitations" | "learners" | "members" | "nextNumber" | "observers">>,
-  ): void {
+  update(changes: Partial<Omit<Roster, "epoch" | "fault" | "spares" | "start">>): void {
     this.#batch.put(MEMBERS_KEY, packRoster({ ...this.roster, ...changes }));
   }
 
@@ -145,7 +164,8 @@ export class Members {
       ...roster.learners.filter(({ spareAfterMs }) => spareAfterMs > 0),
       ...roster.observers.filter(({ removedAt }) => this.areSelected && removedAt === 0),
     ].map(({ number }) => number);
-    this.#batch.put(MEMBERS_KEY, packRoster({ ...roster, epoch, start: index, fault, members, spares }));
+    const preparesUntil = removesKey(roster, { members }) ? 0 : roster.preparesUntil;
+    this.#batch.put(MEMBERS_KEY, packRoster({ ...roster, epoch, start: index, fault, members, spares, preparesUntil }));
   }
 }
 
@@ -165,6 +185,7 @@ function packRoster(roster: Roster): ByteString {
   writeEpoch(writer, roster);
   writer.varint(roster.nextNumber);
   writer.flag(roster.digester === 1);
+  writer.varint(roster.preparesUntil);
   writer.varint(roster.learners.length);
   for (const learner of roster.learners) writeLearner(learner);
   writer.varint(roster.invitations.length);
@@ -225,6 +246,7 @@ function unpackRoster(record: ByteString): Roster {
     ...readEpoch(reader),
     nextNumber: reader.varint(),
     digester: reader.flag() ? 1 : 0,
+    preparesUntil: reader.varint(),
     learners: list(readLearner),
     invitations: list(() => ({ ...readLearner(), expiresAt: reader.varint() })),
   });

@@ -40,7 +40,7 @@ export interface KernelParts {
   readonly deadlines: Deadlines;
   readonly suspensions: Suspensions;
   readonly tenants: Tenants;
-  readonly usage: Pick<UsageTable, "ofKind" | "ofTenant">;
+  readonly usage: Pick<UsageTable, "ofKind" | "ofTenant" | "totalBytes">;
 
   readonly members: Members;
   readonly levels: Levels;

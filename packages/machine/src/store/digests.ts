@@ -3,7 +3,8 @@
 // content hash.
 //
 // A cluster that changes its fault model changes its digester. Each commit then hashes a page of records with the other digester,
-// so no commit takes long. The old digester counts until the last page.
+// so no commit takes long. The old digester counts until the last page. A cluster in crash mode also changes to the cryptographic
+// digester for the commit that removes a key, and changes back afterwards (features/members/key-removal.ts).
 import type { ApplyContext, CommitIndex, Digest } from "@quorate/core";
 import type { ByteString } from "../base/byte-string.ts";
 import { packReply } from "../base/pack-reply.ts";
@@ -11,10 +12,11 @@ import { sized, Unpacker, varint } from "../base/packing.ts";
 import type { Reply } from "../base/reply.ts";
 import { type ContentHash, type Digester, type EntryHash, hexDigest } from "./digester.ts";
 import { MovingContent } from "./moving-content.ts";
-import { isFullPage, type Store, type Write } from "./store.ts";
+import { isFullPage, pagesOf, type Store, type Write } from "./store.ts";
 
 /** The first key, because the record says how the other records are hashed. */
 export const DIGESTS_KEY = "!";
+const FIRST_CURSOR = `${DIGESTS_KEY}\0`;
 
 /** The digester with which the cluster starts, and that of the other fault model. */
 export type Digesters = readonly [Digester, Digester];
@@ -89,24 +91,43 @@ export class Digests {
   }
 
   /**
-   * Takes the next step towards the other digester. The store must have all changes. Returns whether the state must be opened
-   * again, because the hashes that it has kept are of another kind.
+   * Takes the next step towards this digester. The store must have all changes. Returns whether the state must be opened again,
+   * because the hashes that it has kept are of another kind.
    */
-  move(index: CommitIndex): boolean {
+  move(index: CommitIndex, to: 0 | 1): boolean {
     const content = this.#content;
-    const write = (changes: Partial<DigestsRecord>): void =>
-      this.#store.commit(index, [[DIGESTS_KEY, packDigests({ ...this.#state(index), ...changes })]]);
     if (!(content instanceof MovingContent)) {
-      const cursor = `${DIGESTS_KEY}\0`;
-      write({ cursor, content: MovingContent.begin(content, this.#digesters[1 - this.digester]!) });
+      this.#write(index, { cursor: FIRST_CURSOR, content: MovingContent.begin(content, this.#digesters[to]) });
+      return true;
+    }
+    if (to === this.digester) {
+      this.#write(index, { cursor: undefined, content: content.present.value() });
       return true;
     }
     const range = { ...PAGE, from: content.cursor };
     const page = this.#store.range(range);
     content.pass(page);
     const isDone = !isFullPage(page, range);
-    write(isDone ? { digester: this.digester === 0 ? 1 : 0, cursor: undefined, content: content.next.value() } : {});
+    this.#write(index, isDone ? { digester: to, cursor: undefined, content: content.next.value() } : {});
     return isDone;
+  }
+
+  /**
+   * Completes the change to the other digester within one commit, and pauses after each page. The store must have all changes.
+   * The state must be opened again afterwards.
+   */
+  *moveAtOnce(index: CommitIndex): Generator<undefined, void> {
+    const digester = this.digester === 0 ? 1 : 0;
+    const content = this.#digesters[digester].content();
+    for (const page of pagesOf(this.#store, FIRST_CURSOR)) {
+      for (const [key, value] of page) content.add(content.hash(key, value));
+      yield;
+    }
+    this.#write(index, { digester, cursor: undefined, content: content.value() });
+  }
+
+  #write(index: CommitIndex, changes: Partial<DigestsRecord>): void {
+    this.#store.commit(index, [[DIGESTS_KEY, packDigests({ ...this.#state(index), ...changes })]]);
   }
 
   #state(index: CommitIndex): DigestsRecord {

@@ -6,7 +6,7 @@ import type { Entry } from "./store.ts";
 
 /** The cursor may pass an entry between its addition and its removal, so the entry itself stands for its hash. */
 export class MovingContent implements ContentHash {
-  readonly #present: ContentHash;
+  readonly present: ContentHash;
   readonly next: ContentHash;
   cursor: ByteString;
 
@@ -17,7 +17,7 @@ export class MovingContent implements ContentHash {
 
   constructor(present: Digester, next: Digester, cursor: ByteString, value: ByteString | undefined) {
     const from = value === undefined ? undefined : new Unpacker(value);
-    this.#present = present.content(from?.sized());
+    this.present = present.content(from?.sized());
     this.next = next.content(from?.rest());
     this.cursor = cursor;
   }
@@ -35,7 +35,7 @@ export class MovingContent implements ContentHash {
   }
 
   value(): ByteString {
-    return sized(this.#present.value()) + this.next.value();
+    return sized(this.present.value()) + this.next.value();
   }
 
   /** Takes the records from the cursor on, in order. */
@@ -47,6 +47,6 @@ export class MovingContent implements ContentHash {
   }
 
   #covering([key]: Entry): readonly ContentHash[] {
-    return key < this.cursor ? [this.#present, this.next] : [this.#present];
+    return key < this.cursor ? [this.present, this.next] : [this.present];
   }
 }

@@ -26,6 +26,7 @@ import { UsageError } from "./base/exit-code.ts";
 import { type Context, commandName } from "./base/io.ts";
 import { JSON_HELP, text } from "./base/options.ts";
 import { bodyOf, Remote, RemoteError } from "./base/remote.ts";
+import { postUntilPrepared } from "./base/until-prepared.ts";
 import { readKey } from "./base/user-key.ts";
 import { printVote } from "./member/print.ts";
 import { TOKEN_HELP, USER_HELP } from "./remote-commands.ts";
@@ -101,7 +102,8 @@ Examples:
         const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
         const words = ["MEMBER.SET", ...rotationWords({ genesisHash: hash, name: member.name, privateKey })];
         const request = { words: isByzantine ? operatorsVote(`rotate the key of ${member.name}`, words) : words };
-        const { reply } = bodyOf<{ readonly reply: number }>(await remote.post("/v1/commands", request));
+        const response = await postUntilPrepared(() => remote.post("/v1/commands", request), context);
+        const { reply } = bodyOf<{ readonly reply: number }>(response);
         if (isByzantine) {
           const result = { member: member.name, key, isInUse: false, vote: reply };
           const lines = `${printVote(reply, commandName(env))}\nKeep ${path}: the replica takes it after the vote.`;

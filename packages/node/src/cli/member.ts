@@ -9,6 +9,7 @@ import { EXIT, UsageError } from "./base/exit-code.ts";
 import { type Context, commandName } from "./base/io.ts";
 import { hostAndPort, JSON_HELP, text, wholeNumber } from "./base/options.ts";
 import { bodyOf, Remote, RemoteError, type RemoteOptions } from "./base/remote.ts";
+import { postUntilPrepared } from "./base/until-prepared.ts";
 import { joiningText, printChanged, printMembers, printPlan, printVote } from "./member/print.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
 
@@ -164,7 +165,8 @@ async function change(wanted: MemberChange, options: Options, context: Context):
   const own = wanted.kind === "remove" || wanted.kind === "set" ? {} : { tokenKey: tokenKeyOf(seed) };
   const request: MemberChangeRequest = { ...wanted, ...lifetime, ...own, force: options.force === true };
   const remote = new Remote(options, context.env);
-  const { command, ...answer } = bodyOf<MemberChanged>(await remote.post("/v1/members", request));
+  const response = await postUntilPrepared(() => remote.post("/v1/members", request), context);
+  const { command, ...answer } = bodyOf<MemberChanged>(response);
   if (command !== undefined) checkCommand(request, command);
   const vote = command === undefined ? answer.vote : await openVote(remote, `${wanted.kind} ${wanted.name}`, command);
   const changed = { ...answer, vote, ...own, invitation: answer.invitation && withSeed(answer.invitation, seed) };

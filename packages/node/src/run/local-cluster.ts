@@ -288,11 +288,11 @@ class InProcessCluster implements LocalCluster {
     return index;
   }
 
-  /** Runs the command on the first replica that serves. */
+  /** Runs the command on the first replica that serves, and repeats it while the cluster prepares the change. */
   async #change(name: string, ...words: readonly Word[]): Promise<void> {
     const serving = () => this.replicas.find((replica) => replica?.ready().ready === true);
-    await this.#until(() => serving() !== undefined);
-    await call(serving()!, name, ...words);
+    do await this.#until(() => serving() !== undefined);
+    while ((await call(serving()!, name, ...words)) === "PREPARING");
   }
 
   async #until(holds: () => boolean): Promise<void> {

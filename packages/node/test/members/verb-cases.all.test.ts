@@ -46,6 +46,23 @@ async function startOne(...flags: readonly string[]) {
   };
 }
 
+it("a rotation, a replacement and a removal wait by themselves until the replicas have hashed a large state", async () => {
+  const { config, directory, invite, list, member, urlOf } = await startOne();
+  const call = (...words: readonly string[]) => run("call", "--url", urlOf(1), ...words);
+  for (let at = 0; at < 8; at++) await call("SETRANGE", `large${at}`, "500000", "end");
+  const hashes = expect.stringContaining("The replicas hash their state");
+  expect(await run("key", "rotate", "--config", config, "--url", urlOf(1))).toMatchObject({ code: 0, stderr: hashes });
+
+  await runReplica("join", await invite("add", "b", "--force"), "--dir", join(directory, "b")).sent("ready");
+  const token = await invite("replace", "b", "--as", "c", "--force");
+  await runReplica("join", token, "--dir", join(directory, "c")).sent("ready");
+  // Each commit hashes a megabyte, so these commits complete the return to the checksum.
+  for (let at = 0; at < 8; at++) await waitUntil(async () => (await call("SET", "k", "v")).code === 0);
+  expect(await member("remove", "c", "--force")).toMatchObject({ code: 0, stderr: hashes });
+  await waitUntil(async () => (await list()).epoch === 4, "epoch 4");
+  expect((await list()).members.map(({ name }) => name)).toEqual(["a"]);
+});
+
 describe("quorate join", () => {
   it("needs only a token and a folder, continues after each step, and leaves a folder for quorate start", async () => {
     const { directory, invite, list, member, offset, urlOf } = await startOne();

@@ -46,6 +46,7 @@ export interface MachineWorkloadOptions {
   readonly modulesOf?: (levelMax: Level) => readonly Module[];
   readonly config?: Partial<MachineConfig>;
   readonly digester?: Digester;
+  readonly otherDigester?: Digester;
   /** Changes each new machine, for canaries. */
   readonly prepare?: (machine: Machine) => void;
 }
@@ -53,7 +54,7 @@ export interface MachineWorkloadOptions {
 export function machineWorkload(options: MachineWorkloadOptions = {}): Workload {
   return {
     createMachine(cluster, levelMax = LEVEL_MAX) {
-      const { config, digester, modules = [], modulesOf, prepare } = options;
+      const { config, digester, modules = [], modulesOf, otherDigester, prepare } = options;
       const machine = createMachine({
         store: new MemoryStore(),
         ...(cluster === undefined ? {} : { cluster }),
@@ -61,6 +62,7 @@ export function machineWorkload(options: MachineWorkloadOptions = {}): Workload 
         modules: [redisModule, ...modules, ...(modulesOf?.(levelMax) ?? [])],
         levelMax,
         ...(digester === undefined ? {} : { digester }),
+        ...(otherDigester === undefined ? {} : { otherDigester }),
       });
       prepare?.(machine);
       return machine;

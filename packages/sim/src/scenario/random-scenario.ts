@@ -240,6 +240,7 @@ export function randomMachineScenario(seed: number | string, options: RandomOpti
       exercises: exercises.filter(({ weight }) => weight > 0),
       ...(hasShortLog ? { config: { logEntriesMax: 8 + rng.integer(48) } } : {}),
       ...(cluster.fault.byzantine > 0 && rng.chance(0.5) ? { digester: cryptographicDigester(hash) } : {}),
+      ...(cluster.fault.byzantine === 0 ? { otherDigester: cryptographicDigester(hash) } : {}),
     }),
   };
 }

@@ -19,6 +19,7 @@ import { OLD_SNAPSHOTS } from "./named/old-snapshots.ts";
 import { OUTAGES } from "./named/outages.ts";
 import { PARTIAL_COPIES } from "./named/partial-copies.ts";
 import { RECEIPTS } from "./named/receipts.ts";
+import { STOLEN_KEYS } from "./named/stolen-keys.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
 import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
@@ -45,6 +46,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...TRANSITIONS,
   ...EPOCHS,
   ...REMOVED_KEYS,
+  ...STOLEN_KEYS,
   ...FALSE_STATES,
   ...OLD_SNAPSHOTS,
   ...LONE_SOURCES,

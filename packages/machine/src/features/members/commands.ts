@@ -43,6 +43,7 @@ import { isApprovedBy } from "../votes/authority.ts";
 import { dismissOperators, foundOperators } from "../votes/operators.ts";
 import { readPanel } from "../votes/panels.ts";
 import { thresholdArgument } from "../votes/threshold.ts";
+import { prepareKeyRemoval } from "./key-removal.ts";
 import { checkNoObserver, feedersOf, removeObserver } from "./observers.ts";
 import { prepareDigester } from "./selection.ts";
 
@@ -93,6 +94,8 @@ const REPORT_MS = 5000;
 /** The next epoch waits for a promoted learner. So the learner may lack so much log time, or in a quiet cluster so many commits. */
 const LAG_MS_MAX = 2000;
 const LAG_COMMITS_MAX = 16;
+/** The change needs another digester first. Its sender repeats the command. */
+const PREPARING = simple("PREPARING");
 
 function memberName(arg: ByteString): string {
   if (!/^[A-Za-z0-9._-]{1,63}$/.test(arg)) throw errors.memberName();
@@ -183,9 +186,13 @@ function possible(before: Composition, change: Change): Composition {
   );
 }
 
-/** Returns the number of the new epoch. */
-function beginEpoch({ index, members }: CommandContext, change: Change, isForced: boolean): Reply {
-  members.beginEpoch(index, changed(members.roster, change, isForced));
+/** Returns the number of the new epoch, or `PREPARING`. `takeEffect` is called only in the first case. */
+function beginEpoch(context: CommandContext, change: Change, isForced: boolean, takeEffect?: () => void): Reply {
+  const { index, members } = context;
+  const next = changed(members.roster, change, isForced);
+  if (!prepareKeyRemoval(context, next)) return PREPARING;
+  takeEffect?.();
+  members.beginEpoch(index, next);
   return integer(members.roster.epoch);
 }
 
@@ -279,10 +286,11 @@ function promote(context: CommandContext, [name, directory, index, time, signatu
   const lagCommits = context.index - rangedInteger(index!, 0, Number.MAX_SAFE_INTEGER);
   const lagMs = context.time - rangedInteger(time!, 0, Number.MAX_SAFE_INTEGER);
   if (lagCommits > LAG_COMMITS_MAX && lagMs > LAG_MS_MAX) throw errors.memberBehind(name!, lagCommits);
-  members.update({ learners: learners.filter((other) => other !== learner) });
   const namesake = members.roster.members.find((member) => member.name === name && member.number === learner.replaces);
-  if (namesake !== undefined) context.guard.passSeat(namesake.number, learner.number);
-  return beginEpoch(context, promotionOf({ ...learner, directory: directory! }), learner.isForced);
+  return beginEpoch(context, promotionOf({ ...learner, directory: directory! }), learner.isForced, () => {
+    members.update({ learners: learners.filter((other) => other !== learner) });
+    if (namesake !== undefined) context.guard.passSeat(namesake.number, learner.number);
+  });
 }
 
 /**
@@ -332,11 +340,13 @@ function reportDead(context: CommandContext, [signature, ...report]: Arguments):
     time,
     reports.filter((report) => report.directory === directory),
   );
-  // The two replicas change places, so the stakes and the bounds stay.
-  const waiting = member === undefined ? { ...spare, reports } : { ...spare, ...member, reports: [] };
-  context.members.update({ learners: roster.learners.map((other) => (other === spare ? waiting : other)) });
+  const putSpare = (waiting: Learner): void =>
+    context.members.update({ learners: roster.learners.map((other) => (other === spare ? waiting : other)) });
+  putSpare({ ...spare, reports });
   if (member === undefined) return integer(0);
-  return beginEpoch(context, promotionOf({ ...spare, stake: member.stake, directory, replaces: member.number }), false);
+  // The two replicas change places, so the stakes and the bounds stay.
+  const promotion = promotionOf({ ...spare, stake: member.stake, directory, replaces: member.number });
+  return beginEpoch(context, promotion, false, () => putSpare({ ...spare, ...member, reports: [] }));
 }
 
 /** The first member that a quorum reports as dead, and for which an operator has not invited a successor. */
@@ -387,7 +397,7 @@ function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Argumen
   if (!isPrepared) {
     // Invalid operators are refused before the work begins.
     context.rehearse(found);
-    return simple("PREPARING");
+    return PREPARING;
   }
   if (isEntering) {
     found();
@@ -479,7 +489,7 @@ export const memberCommands: CommandFamily = {
       flags: [...FLAGS, "no-multi", "overtakes"],
       keys: NO_KEYS,
       summary:
-        "Reports that the spare has caught up, and that the members with these numbers have had no link for its time. Members write and sign it by themselves. It counts only up to the log time `until`. If a quorum reports a member within five seconds, that member and the spare change places. Returns the number of the new epoch, or 0.",
+        "Reports that the spare has caught up, and that the members with these numbers have had no link for its time. Members write and sign it by themselves. It counts only up to the log time `until`. If a quorum reports a member within five seconds, that member and the spare change places. Returns the number of the new epoch, 0, or `PREPARING` as MEMBER.REMOVE does.",
       syntax: "MEMBER.DEAD signature spare directory until number [number ...]",
       examples: [
         { run: `MEMBER.DEAD 00 r4 ${DIRECTORY} 0 2`, reply: `(error) ${errors.memberNoSpare.reply("r4").text}` },
@@ -578,7 +588,7 @@ export const memberCommands: CommandFamily = {
       flags: [...FLAGS, "no-multi", "overtakes"],
       keys: NO_KEYS,
       summary:
-        "Gives a joining member its seat. That replica signs the command when it has caught up, and a member writes it. `index` and `time` are those of the last commit in its state, which may be at most 2 s or 16 commits old. Returns the number of the new epoch.",
+        "Gives a joining member its seat. That replica signs the command when it has caught up, and a member writes it. `index` and `time` are those of the last commit in its state, which may be at most 2 s or 16 commits old. Returns the number of the new epoch. If a member leaves, the reply can be `PREPARING` as for MEMBER.REMOVE.",
       syntax: "MEMBER.READY name directory index time signature",
       examples: [
         { run: `MEMBER.READY r2 ${DIRECTORY} 1 0 00`, reply: `(error) ${errors.memberNoLearner.reply("r2").text}` },
@@ -590,7 +600,8 @@ export const memberCommands: CommandFamily = {
       arity: -2,
       flags: FLAGS,
       keys: NO_KEYS,
-      summary: "Removes a member or an observer. Returns the number of the epoch afterwards.",
+      summary:
+        "Removes a member or an observer. Returns the number of the epoch afterwards. In crash mode with more than 2 MiB of data, the reply is `PREPARING` while the replicas hash the state again; repeat the command until it returns a number.",
       syntax: "MEMBER.REMOVE name [FORCE]",
       examples: [{ run: "MEMBER.REMOVE r1 FORCE", reply: `(error) ${WORDS.memberLast}` }],
       run(context, [name, ...rest]) {
@@ -606,7 +617,7 @@ export const memberCommands: CommandFamily = {
       flags: FLAGS,
       keys: NO_KEYS,
       summary:
-        "Changes the stake, the address or the key of a member. The new key signs its change; `quorate key rotate` does that. Returns the number of the new epoch.",
+        "Changes the stake, the address or the key of a member. The new key signs its change; `quorate key rotate` does that. Returns the number of the new epoch. With `KEY`, the reply can be `PREPARING` as for MEMBER.REMOVE.",
       syntax: "MEMBER.SET name [STAKE stake] [ADDRESS host:port] [KEY key signature] [FORCE]",
       examples: [{ run: "MEMBER.SET r1 ADDRESS db1.example.org:9001", reply: "(integer) 1" }],
       run: set,

@@ -46,7 +46,7 @@ export function seatMembers(
  * the fast digest, so Byzantine mode begins only when the digest is cryptographic.
  */
 export function prepareDigester({ digests, members }: CommandContext, isByzantine: boolean): boolean {
-  const digester = isByzantine === members.cluster.first.fault.byzantine > 0 ? 0 : 1;
+  const digester = members.digesterOf(isByzantine);
   members.update({ digester });
   return digests.digester === digester && !digests.isMoving;
 }

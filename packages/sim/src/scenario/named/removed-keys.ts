@@ -24,7 +24,7 @@ const [THIEF, B, C, D, E] = [0, 1, 2, 3, 4];
 const REMOVAL: TimedFault = { at: 100, fault: { verb: "change", change: "remove", member: THIEF } };
 
 /** From the End of its last epoch on, only the script speaks for the thief. Returns the function that sends its frames. */
-function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Frame) => void) {
+export function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Frame) => void) {
   const { network } = run.world;
   const own = new WeakSet<Uint8Array>();
   when(
@@ -46,8 +46,8 @@ function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Frame) =>
 }
 
 /**
- * The replica reaches only the thief at first. Only a member that has missed the last commit asks it for the state: in crash mode,
- * the thief can forge a state with the End's digest.
+ * The replica reaches only the thief at first. Only a member that has missed the last commit asks it for the state, because
+ * such a member may have no other source.
  */
 function endlessCopy(name: string, victim: MemberNumber, faults: readonly TimedFault[], asks: boolean): Scenario {
   return defineScenario({
