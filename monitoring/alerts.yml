@@ -9,6 +9,12 @@ groups:
         annotations:
           summary: No replica can serve reads or writes
           description: Run `quorate explain` on each replica. It names the members that are missing.
+      - alert: QuorateStalled
+        expr: quorate_stalled_seconds >= 30
+        labels: { severity: critical }
+        annotations:
+          summary: Commands wait on {{ $labels.instance }}, and nothing is committed
+          description: Run `quorate explain` on it. It names the members or the disk for which the commands wait.
       - alert: QuorateReplicaDown
         expr: up{job="quorate"} == 0
         for: 1m

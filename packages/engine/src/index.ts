@@ -13,6 +13,7 @@ export {
 export { MachineAdapter, type MachineHooks, type ReplyTicket, WORK_MS_MAX } from "./machine-adapter.ts";
 export { MARKS, type Mark, type MarkFacts, type MarkListener } from "./marks.ts";
 export { decodeMessage, encodeMessage, FRONTIER, HEADS, type Message, RECOVERY, SIGNATURE } from "./messages.ts";
+export { CURRENT_MS } from "./observers/observation.ts";
 export {
   DEFAULT_RULES,
   DEFAULT_TUNING,
@@ -48,6 +49,7 @@ export type {
   RuntimeStatus,
   Start,
 } from "./runtime-interface.ts";
+export { STALL_CHECK_MS, STALL_MS, StallWatch } from "./stall-watch.ts";
 export { createSupervisor } from "./supervisor.ts";
 export type {
   Forwarded,

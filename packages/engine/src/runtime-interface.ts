@@ -51,6 +51,8 @@ export interface RuntimeStatus {
   readonly divergence: Divergence | undefined;
   /** Round of the newest own block. */
   readonly round: Round;
+  /** An own block waits for a sync of the log. */
+  readonly isWriting: boolean;
   /** Round of the first slot that the commit log has not passed. */
   readonly undecidedRound: Round;
   /** Rounds that honest members have and this one lacks. Commands wait until it has them. */

@@ -339,6 +339,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       isRestoring: this.#isRestoring,
       divergence: this.#comparison.verdict,
       round: own.durableRound,
+      isWriting: own.isWriting,
       undecidedRound: log.undecidedRound,
       roundsBehind: this.#catchUp.roundsBehind,
       commitIndex: log.point.index,

@@ -487,6 +487,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       isRestoring: this.#stateReceiver.isCopying,
       divergence: this.#observation.divergence,
       round: 0,
+      isWriting: false,
       undecidedRound: 0,
       roundsBehind: 0,
       commitIndex: this.#history.index,

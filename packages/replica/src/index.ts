@@ -50,7 +50,7 @@ export type { NextKey } from "./members/key-ring.ts";
 export { nextKeyFile, nextKeyPath } from "./members/next-key-file.ts";
 export { joinWords, type NewKey, rotationWords } from "./members/signed-words.ts";
 export { DivergenceError } from "./ports/divergence.ts";
-export { isUndecided } from "./report/explain-replica.ts";
+export { isUndecided } from "./report/explain-stall.ts";
 export { printDuration } from "./report/print-duration.ts";
 export { printTransfer } from "./report/print-transfer.ts";
 export { readVersion } from "./report/version.ts";

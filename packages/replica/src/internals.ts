@@ -7,6 +7,7 @@ export type { Files, OpenFile } from "./disk/log/files.ts";
 export { LmdbStore } from "./disk/state/lmdb-store.ts";
 export { machineOf, removeSuperseded } from "./disk/state/stopped-states.ts";
 export { replayStopped } from "./survivor.ts";
+export { NO_OBSERVER } from "./telemetry/observer.ts";
 export { newPeerCounters, newRefusalCounters } from "./transport/facts.ts";
 export { inquire } from "./transport/inquiry.ts";
 export { LinkedPeers } from "./transport/peers.ts";

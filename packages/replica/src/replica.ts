@@ -556,6 +556,7 @@ class OpenReplica implements OpenedReplica {
     return explainReport({
       status: this.status(),
       waiting: this.#instance?.consensus.waitingFor() ?? [],
+      stall: this.#instance?.consensus.stall(),
       recovering: this.#instance?.consensus.status().recovering ?? [],
       epochStart: this.epoch.start,
       isOpening: this.#instance === undefined,
@@ -745,7 +746,7 @@ class OpenReplica implements OpenedReplica {
   }
 
   #observe(): ReturnType<ConstructorParameters<typeof StatusHistory>[0]> {
-    const { commitIndex, mode, quorum, ready, storage, undecidedRound } = this.status();
+    const { commitIndex, mode, quorum, ready, storage } = this.status();
     if (ready) this.#readyIndex ??= commitIndex;
     // Until the recovered state is durable, an earlier one may be the best copy on this disk.
     if (ready && storage.flushedIndex >= Math.max(1, this.#readyIndex!))
@@ -756,9 +757,6 @@ class OpenReplica implements OpenedReplica {
       mode,
       ready,
       quorum: quorum.reached,
-      undecidedRound,
-      // An idle cluster leaves slots undecided, which matters only if a command waits.
-      undecided: this.#instance?.consensus.isWaiting === true,
       pressure: this.#pressure,
     };
   }

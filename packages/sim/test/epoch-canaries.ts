@@ -196,6 +196,14 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     report: /has applied a forged commit/,
   },
   {
+    name: "stall-without-tick",
+    about: "a replica whose command was refused waits for a commit, but requests none",
+    scenario: named("no-stall-after-refusal"),
+    sabotage: () => replace(EpochSupervisor.prototype, "advanceTime", () => undefined),
+    verdict: "no-progress",
+    report: /has reported a stall/,
+  },
+  {
     name: "observer-reads-without-barrier",
     about: "an observer answers linearizable reads from the state that it has",
     scenario: named("observers-serve-clients"),

@@ -23,6 +23,8 @@ import {
   MachineAdapter,
   type Mark,
   type MarkFacts,
+  STALL_CHECK_MS,
+  StallWatch,
   type Supervisor,
   type SupervisorOptions,
   type SupervisorStart,
@@ -33,6 +35,7 @@ import {
   DEFAULT_DEADLINE_MS,
   type Log,
   type Outcome,
+  PAUSE_MS_MAX,
   type RefusalReason,
   Resubmissions,
   type Submission,
@@ -54,7 +57,15 @@ import { type CommandTicket, machineHooks, type ReplicaHooks } from "./machine.t
 import { Pauses } from "./pauses.ts";
 import { ReadReports } from "./read-reports.ts";
 import { Reads } from "./reads.ts";
-import { type ConsensusStatus, readinessOf, type Standing, statusOf, waitingOf } from "./status.ts";
+import {
+  type ConsensusStatus,
+  readinessOf,
+  type Stall,
+  type Standing,
+  stallOf,
+  statusOf,
+  waitingOf,
+} from "./status.ts";
 
 export interface ConsensusOptions
   extends Pick<
@@ -94,7 +105,8 @@ const REFUSALS: Readonly<Record<Availability, RefusalReason>> = {
   stopped: "stopping",
 };
 
-const CHECK_MS = 1000;
+/** Members send keep-alives more often, unless a long command blocks them. */
+const BUSY_AFTER_MS = 1000;
 /** For this time after a change of the members, a replica counts as ready while commands can wait for the new epoch. */
 const CHANGE_MS = 1000;
 /** Rounds that displays show. */
@@ -116,6 +128,7 @@ export class Consensus {
   readonly #loop: NodeLoop;
   readonly #reads: Reads;
   readonly #pauses: Pauses;
+  readonly #stallWatch: StallWatch;
   readonly #pending: ClientCommandOptions;
   /** A Byzantine member can cause some marks without end. */
   readonly #marks: Log;
@@ -180,6 +193,8 @@ export class Consensus {
       this.submit({ words, user: "", notAfter: this.time + DEFAULT_DEADLINE_MS }, answered),
     );
     this.#reads = new Reads({ machine, runtime: this.#supervisor, reports, failed, ...this.#pending });
+    const isExcused = (): boolean => this.#areOthersBusy;
+    this.#stallWatch = new StallWatch({ supervisor: this.#supervisor, machine, now: clock.monotonic, isExcused });
   }
 
   /** Resolves when the log is read, or when this stops. */
@@ -192,7 +207,7 @@ export class Consensus {
     // A follower without links plans no turn.
     this.#loop.defer(() => undefined);
     // An arrow function would keep `start` in memory, and with it all records of the log.
-    this.#checking = setInterval(this.#check.bind(this), CHECK_MS).unref();
+    this.#checking = setInterval(this.#check.bind(this), STALL_CHECK_MS).unref();
     await this.#options.transport.open(this.#linkEvents());
     await begun;
     this.#hooks.started();
@@ -278,7 +293,15 @@ export class Consensus {
       isChanging: now - this.#changedAt < CHANGE_MS,
       isStopped: this.#isStopped,
       isTooWeak: this.#supervisor.isTooWeak,
+      stalledMs: this.#stallWatch.waitedMs,
     };
+  }
+
+  /** All members run the same long command, and slower ones are silent for longer. Their links stay up for `PAUSE_MS_MAX`. */
+  get #areOthersBusy(): boolean {
+    if (this.pausedMs(PAUSE_MS_MAX) === 0) return false;
+    const { silentMs, status } = this.#standing;
+    return status.members.some(({ linked }, member) => linked && silentMs[member]! > BUSY_AFTER_MS);
   }
 
   /** The peers whose link is up, in any epoch. */
@@ -340,6 +363,7 @@ export class Consensus {
       return;
     }
     const ticket = new ClientCommand(this.#pending, submission, answer);
+    if (this.#supervisor.availability === "ready") this.#stallWatch.expectCommit();
     if (this.#supervisor.role === "observer") {
       this.#supervisor.forward(encodeCommand(command), (result) => ticket.finish(outcomeOf(result)));
       return;
@@ -420,6 +444,10 @@ export class Consensus {
     return waitingOf(this.#standing);
   }
 
+  stall(): Stall {
+    return stallOf(this.#standing, this.#options.machine, this.#supervisor.epoch);
+  }
+
   /** The state of this commit is durable. */
   flushed(index: CommitIndex): void {
     this.#guard(() => this.#supervisor.stateDurable(index));
@@ -459,6 +487,9 @@ export class Consensus {
 
   /** Runs every second. */
   #check(): void {
+    if (this.#reads.waitedMs >= STALL_CHECK_MS) this.#stallWatch.expectCommit();
+    this.#guard(() => this.#stallWatch.run());
+    this.#options.observer.stalled(this.#stallWatch.waitedMs);
     const divergence = this.#supervisor.availability === "diverged" ? this.#supervisor.status().divergence : undefined;
     if (divergence?.isFinal !== true) return;
     this.#options.observer.diverged();

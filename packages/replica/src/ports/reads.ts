@@ -30,6 +30,8 @@ export class Reads {
   /** The time that the last query has run. */
   lastMs = 0;
   #isStopped = false;
+  /** The last answer, or the arrival of a read while no other one waited. */
+  #movedAt: Millis = 0;
 
   constructor(options: ReadsOptions) {
     this.#options = options;
@@ -37,8 +39,14 @@ export class Reads {
 
   add(words: Words, answer: (outcome: Outcome) => void, user: string): void {
     const { clock, runtime } = this.#options;
-    this.size += 1;
-    runtime.read(new ClientRead(this, words, user, answer, clock.monotonic()));
+    const now = clock.monotonic();
+    if (this.size++ === 0) this.#movedAt = now;
+    runtime.read(new ClientRead(this, words, user, answer, now));
+  }
+
+  /** For how long reads have waited without any answer. */
+  get waitedMs(): Millis {
+    return this.size === 0 ? 0 : this.#options.clock.monotonic() - this.#movedAt;
   }
 
   /** Answers from the state as it is. Keys expire by the time of the last applied commit; the log may be ahead of it. */
@@ -66,7 +74,8 @@ export class Reads {
 
   finish({ answer, since }: ClientRead, outcome: Outcome = this.#options.refusal()): void {
     this.size -= 1;
-    this.#options.observer.read(outcome.kind, this.#options.clock.monotonic() - since);
+    this.#movedAt = this.#options.clock.monotonic();
+    this.#options.observer.read(outcome.kind, this.#movedAt - since);
     answer(outcome);
   }
 

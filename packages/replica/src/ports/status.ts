@@ -1,7 +1,8 @@
 // Describes where a replica stands, from the status of the engine's runtime.
 import type { ExplainReport, MemberReport, StatusReport } from "@quorate/client/api";
-import { type Committee, type Millis, stakeWords } from "@quorate/core";
-import type { Availability, Role, RuntimeStatus } from "@quorate/engine";
+import { type Committee, type Epoch, type Millis, stakeWords } from "@quorate/core";
+import { type Availability, type Role, type RuntimeStatus, STALL_MS } from "@quorate/engine";
+import type { Machine } from "@quorate/machine";
 import { describeDivergence } from "./divergence.ts";
 
 export interface ConsensusStatus
@@ -25,6 +26,19 @@ export interface Standing {
   readonly isStopped: boolean;
   /** The epoch tolerates less Byzantine stake than the configured minimum. */
   readonly isTooWeak: boolean;
+  /** For how long commands have waited without any commit. */
+  readonly stalledMs: Millis;
+}
+
+export interface Stall {
+  readonly forMs: Millis;
+  /** The own disk for the `log` or the `state`, the `end` of the epoch, the `sources` of an observer, or the blocks of `members`. */
+  readonly waitsFor: "log" | "state" | "end" | "sources" | "members";
+}
+
+interface Readiness {
+  readonly ready: boolean;
+  readonly why: string;
 }
 
 export const TOO_WEAK = "the newest epoch that it knows tolerates less Byzantine stake than minimum.byzantine";
@@ -71,10 +85,26 @@ function modeOf({ availability, isRestoring }: RuntimeStatus, isStopped: boolean
 }
 
 /** Whether linearizable operations can be served, and if not, why. */
-export function readinessOf({ committee, isChanging, isStopped, isTooWeak, role, roundsBehindMax, status }: Standing): {
-  readonly ready: boolean;
-  readonly why: string;
-} {
+export function readinessOf(standing: Standing): Readiness {
+  const readiness = readinessToAccept(standing);
+  if (!readiness.ready || standing.stalledMs < STALL_MS) return readiness;
+  const seconds = Math.floor(standing.stalledMs / 1000);
+  return { ready: false, why: `commands wait, and nothing was committed for ${seconds} s; run quorate explain` };
+}
+
+export function stallOf(
+  { role, stalledMs: forMs, status }: Standing,
+  { index, membership }: Pick<Machine, "index" | "membership">,
+  { epoch }: Epoch,
+): Stall {
+  if (role === "observer") return { forMs, waitsFor: "sources" };
+  if (membership.epoch > epoch) return { forMs, waitsFor: "end" };
+  if (status.commitIndex > index) return { forMs, waitsFor: "state" };
+  return { forMs, waitsFor: status.isWriting ? "log" : "members" };
+}
+
+function readinessToAccept(standing: Standing): Readiness {
+  const { committee, isChanging, isStopped, isTooWeak, role, roundsBehindMax, status } = standing;
   const { availability, members, roundsBehind } = status;
   if (availability === "stopped") return { ready: false, why: isStopped ? "it has stopped" : "it reads its log" };
   if (availability === "removed") return { ready: false, why: "it was removed from the cluster" };

@@ -1,10 +1,15 @@
 // The facts from which `explain` derives its findings.
 import type { ExplainReport, StatusReport } from "@quorate/client/api";
+import type { Stall } from "../ports/status.ts";
+
+/** `explain` reports a stall from this time on, before the replica stops being ready. */
+export const UNDECIDED_MS = 5_000;
 
 export interface ExplainInput {
   readonly status: StatusReport;
   /** The oldest undecided rounds, and the core's description of their slots. */
   readonly waiting?: ExplainReport["waiting"];
+  readonly stall?: Stall | undefined;
   /** Why the replica cannot serve linearizable operations. */
   readonly notReadyBecause?: string;
   /** Names of the members that recover from a lost disk. */
@@ -24,8 +29,6 @@ export interface ExplainInput {
     readonly modeMs?: number;
     readonly notReadyMs?: number;
     readonly withoutQuorumMs?: number;
-    /** Counts only while commands are waiting: idle clusters leave slots undecided. */
-    readonly undecidedMs?: number;
     readonly pressureMs?: number;
   };
   /** The reason why the replica has halted or suspects its state. */

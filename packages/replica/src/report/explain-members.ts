@@ -1,7 +1,7 @@
 // Findings about the other members: those that are missing, behind, slow or Byzantine, or whose clocks differ.
 import type { Finding, MemberReport, StatusReport } from "@quorate/client/api";
 import { type StakeWords, stakeWords } from "@quorate/core";
-import type { ExplainInput } from "./explain-input.ts";
+import { type ExplainInput, UNDECIDED_MS } from "./explain-input.ts";
 import { printDuration } from "./print-duration.ts";
 
 const BEHIND_ROUNDS = 64;
@@ -25,7 +25,7 @@ export function downMembers(members: readonly MemberReport[]): readonly MemberRe
   return members.filter(({ self, up }) => !self && !up);
 }
 
-function explainQuorum({ status, since, linkProblems = {} }: ExplainInput): readonly Finding[] {
+function explainQuorum({ stall, status, since, linkProblems = {} }: ExplainInput): readonly Finding[] {
   const { members, quorum, replica } = status;
   const down = downMembers(members);
   const names = down.map(({ name }) => name);
@@ -50,11 +50,12 @@ function explainQuorum({ status, since, linkProblems = {} }: ExplainInput): read
   if (down.length === 0) return [];
   const spare = atMost(quorum.reachable - quorum.needed);
   const margin = spare > 0 ? `${print(spare)} more may fail` : "no further member may fail";
+  const outlook = (stall?.forMs ?? 0) < UNDECIDED_MS ? `the cluster still commits, but ${margin}` : margin;
   return [
     {
       kind: "members-down",
       severity: "warning",
-      what: `${describeDown(down, status, linkProblems)}; the cluster still commits, but ${margin}`,
+      what: `${describeDown(down, status, linkProblems)}; ${outlook}`,
       rule,
       members: names,
       ...(longestSilenceMs === undefined ? {} : { forMs: longestSilenceMs }),

@@ -1,4 +1,4 @@
-// Findings about the replica itself: its mode, its disk, undecided rounds, and the load of its process.
+// Findings about the replica itself: its mode, its disk, and the load of its process.
 
 import type { Finding, StatusReport } from "@quorate/client/api";
 import { stakeWords, thresholds } from "@quorate/core";
@@ -10,7 +10,6 @@ import { downMembers } from "./explain-members.ts";
 import { printDuration } from "./print-duration.ts";
 import { printTransfer } from "./print-transfer.ts";
 
-const UNDECIDED_MS = 5_000;
 const BEHIND_COMMITS = 256;
 const LAG_P99_MS = 100;
 const DUMP_CHARS_MAX = 400;
@@ -23,7 +22,6 @@ export function findInReplica(input: ExplainInput): readonly Finding[] {
     ...(lostLogs.length > 0 && input.status.mode === "recovering" ? [] : explainMode(input)),
     ...lostLogs,
     ...explainSpace(input),
-    ...explainUndecided(input),
     ...explainApplying(input),
     ...explainLogTime(input),
     ...explainLag(input),
@@ -145,28 +143,6 @@ export function explainSpace({ status, since }: ExplainInput): readonly Finding[
           todo: "free space on its file system, or delete keys",
         },
       ];
-}
-
-function explainUndecided({ status, since, waiting }: ExplainInput): readonly Finding[] {
-  const forMs = since?.undecidedMs;
-  if (forMs === undefined || forMs < UNDECIDED_MS || !status.quorum.reached || status.mode !== "normal") return [];
-  const oldest = waiting?.[0];
-  const slot = oldest?.because.find(isUndecided) ?? oldest?.because[0];
-  const reason = slot === undefined ? "" : `: ${slot}`;
-  return [
-    {
-      kind: "undecided",
-      severity: "critical",
-      forMs,
-      what: `nothing was committed for ${printDuration(forMs)}, although a quorum is connected; round ${oldest?.round ?? status.undecidedRound} is the oldest undecided one${reason}`,
-      todo: "run explain on the other members, because only they see links that fail in one direction; then check the network",
-    },
-  ];
-}
-
-/** The core describes all slots of a round. This selects the undecided ones. */
-export function isUndecided(slot: string): boolean {
-  return / is undecided: /.test(slot);
 }
 
 function explainApplying({ status }: ExplainInput): readonly Finding[] {

@@ -49,7 +49,7 @@ const anyInput: fc.Arbitrary<ExplainInput> = fc
         storage: { ...plain.storage, pressure },
       },
       waiting,
-      since: undecidedMs === undefined ? {} : { undecidedMs },
+      stall: undecidedMs === undefined ? undefined : { forMs: undecidedMs, waitsFor: "members" as const },
       ...(lag === undefined ? {} : { eventLoopLagMs: lag }),
     };
   });
@@ -158,7 +158,7 @@ describe("explainReport", () => {
   it("names the oldest undecided slot if nothing is committed although there is a quorum", () => {
     const found = first({
       status: status(),
-      since: { undecidedMs: 7_000 },
+      stall: { forMs: 7_000, waitsFor: "members" },
       waiting: [
         {
           round: 88,
@@ -171,7 +171,25 @@ describe("explainReport", () => {
     });
     expect(found?.what).toContain("round 88");
     expect(found?.what).toContain(": B88 is undecided: 2 of 3 votes");
-    expect(explainReport({ status: status(), since: { undecidedMs: 4_000 } }).healthy).toBe(true);
+    expect(explainReport({ status: status(), stall: { forMs: 4_000, waitsFor: "members" } }).healthy).toBe(true);
+  });
+
+  it("names the members whose blocks a stalled replica lacks, and does not say that the cluster commits", () => {
+    const { findings } = explainReport({
+      status: status({ ready: false, members: [{}, {}, { round: 3 }, down(9_000), down(9_000)] }),
+      stall: { forMs: 31_000, waitsFor: "members" },
+    });
+    expect(findings[0]).toMatchObject({ kind: "undecided", members: ["c", "d", "e"] });
+    expect(findings[0]!.what).toContain("c is connected, but has sent no block since round 3; d is down; e is down");
+    expect(JSON.stringify(findings)).not.toContain("still commits");
+  });
+
+  it.each([
+    ["log", /sync of the block log of a/],
+    ["state", /until a has written its state/],
+    ["end", /no quorum has signed its last state/],
+  ] as const)("names the cause of a stall that waits for the %s", (waitsFor, cause) => {
+    expect(first({ status: status({ ready: false }), stall: { forMs: 31_000, waitsFor } })?.what).toMatch(cause);
   });
 
   it("says which replies a replica that lost its disk needs, and which members to start", () => {

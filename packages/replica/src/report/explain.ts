@@ -10,6 +10,7 @@ import { findInLevel } from "./explain-level.ts";
 import { findInMembers } from "./explain-members.ts";
 import { findInObserver } from "./explain-observer.ts";
 import { explainSpace, findInReplica } from "./explain-replica.ts";
+import { findInStall } from "./explain-stall.ts";
 
 const ORDER: Readonly<Record<Finding["severity"], number>> = { critical: 0, warning: 1, note: 2 };
 
@@ -33,10 +34,11 @@ function find(input: ExplainInput): Finding[] {
 }
 
 function findInOwnCluster(input: ExplainInput): Finding[] {
-  if (input.status.role === "observer") return [...findInObserver(input), ...explainSpace(input)];
+  if (input.status.role === "observer")
+    return [...findInStall(input), ...findInObserver(input), ...explainSpace(input)];
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
-  const inCluster = [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel];
+  const inCluster = [findInReplica, findInStall, findInMembers, findInLearners, findInSpares, findInLevel];
   return [...inCluster, findInUsers, findInWork, findInFeeds].flatMap((findIn) => findIn(input));
 }
 

@@ -1,4 +1,4 @@
-// Since when things are as they are. Nobody tells the moment at which a quorum was lost or a round stopped moving, so it
+// Since when things are as they are. Nobody tells the moment at which a quorum was lost or a mode began, so it
 // is looked at every second; who asks why something is stuck wants to know for how long.
 import type { StatusReport } from "@quorate/client/api";
 import type { SpacePressure } from "@quorate/server";
@@ -8,9 +8,6 @@ export interface Observation {
   readonly mode: StatusReport["mode"];
   readonly ready: boolean;
   readonly quorum: boolean;
-  readonly undecidedRound: number;
-  /** Commands or reads wait for a decision. */
-  readonly undecided: boolean;
   readonly pressure: SpacePressure;
 }
 
@@ -19,7 +16,6 @@ export interface Durations {
   readonly modeMs?: number;
   readonly notReadyMs?: number;
   readonly withoutQuorumMs?: number;
-  readonly undecidedMs?: number;
   readonly pressureMs?: number;
 }
 
@@ -38,7 +34,7 @@ export class StatusHistory {
     this.#clock = clock;
     const now = clock.monotonic();
     this.#last = observe();
-    this.#since = { mode: now, ready: now, quorum: now, undecidedRound: now, undecided: now, pressure: now };
+    this.#since = { mode: now, ready: now, quorum: now, pressure: now };
     this.#timer = setInterval(() => onTick(this.durations()), EVERY_MS);
     this.#timer.unref();
   }
@@ -46,12 +42,11 @@ export class StatusHistory {
   durations(): Durations {
     this.#look();
     const now = this.#clock.monotonic();
-    const { undecided, undecidedRound, ...since } = this.#since;
+    const since = this.#since;
     return {
       modeMs: now - since.mode,
       ...(this.#last.ready ? {} : { notReadyMs: now - since.ready }),
       ...(this.#last.quorum ? {} : { withoutQuorumMs: now - since.quorum }),
-      ...(this.#last.undecided ? { undecidedMs: now - Math.max(undecided, undecidedRound) } : {}),
       ...(this.#last.pressure === "none" ? {} : { pressureMs: now - since.pressure }),
     };
   }

@@ -10,7 +10,7 @@ const OUTCOMES: Readonly<Record<Outcome["kind"], string>> = {
   indeterminate: "indeterminate",
 };
 
-export function consensusMetrics({ counter, counterOf, histogram }: Instruments): ReplicaObserver {
+export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instruments): ReplicaObserver {
   /** What changes often is counted here, and read at every scrape. */
   const total = (name: string, help: string): { count: number } => {
     const counted = { count: 0 };
@@ -52,6 +52,12 @@ export function consensusMetrics({ counter, counterOf, histogram }: Instruments)
     "divergence_total",
     "Times that the replica stopped, because other members have another log or state.",
   );
+  let stalledMs = 0;
+  gauge(
+    "stalled_seconds",
+    "Time for which commands have waited without any commit. From 30 on, the replica is not ready.",
+    (set) => set(stalledMs / 1000),
+  );
   return {
     turned: ({ tookMs }) => turns.observe(tookMs / 1000),
     synced: ({ tookMs }) => syncs.observe(tookMs / 1000),
@@ -71,6 +77,9 @@ export function consensusMetrics({ counter, counterOf, histogram }: Instruments)
     },
     ranLong: () => long.inc(),
     postponed: () => postponed.inc(),
+    stalled(forMs) {
+      stalledMs = forMs;
+    },
     diverged: () => divergence.inc(),
   };
 }

@@ -99,6 +99,12 @@ describe("createMetrics", () => {
     }
   });
 
+  it("reports the duration of a stall in seconds", async () => {
+    const made = metrics();
+    made.observer.stalled(31_000);
+    expect(value(await scrape(made), "quorate_stalled_seconds")).toBe(31);
+  });
+
   it("writes each series once, and with a type", async () => {
     const text = await scrapeWithEvents();
     const series = samples(text).map((line) => line.slice(0, line.lastIndexOf(" ")));

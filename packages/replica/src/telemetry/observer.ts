@@ -13,6 +13,8 @@ export interface ReplicaObserver {
   ranLong(): void;
   /** A command of an own client was postponed. */
   postponed(): void;
+  /** Called every second with the time for which commands have waited without any commit. */
+  stalled(forMs: number): void;
   /** The log or the state differs from that of other members. */
   diverged(): void;
 }
@@ -25,5 +27,6 @@ export const NO_OBSERVER: ReplicaObserver = {
   read() {},
   ranLong() {},
   postponed() {},
+  stalled() {},
   diverged() {},
 };

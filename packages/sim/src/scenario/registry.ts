@@ -19,9 +19,10 @@ import { OLD_SNAPSHOTS } from "./named/old-snapshots.ts";
 import { OUTAGES } from "./named/outages.ts";
 import { PARTIAL_COPIES } from "./named/partial-copies.ts";
 import { RECEIPTS } from "./named/receipts.ts";
-import { STOLEN_KEYS } from "./named/stolen-keys.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
 import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
+import { STALLS } from "./named/stalls.ts";
+import { STOLEN_KEYS } from "./named/stolen-keys.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { randomOutageScenario } from "./random-outages.ts";
@@ -47,6 +48,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...EPOCHS,
   ...REMOVED_KEYS,
   ...STOLEN_KEYS,
+  ...STALLS,
   ...FALSE_STATES,
   ...OLD_SNAPSHOTS,
   ...LONE_SOURCES,
