@@ -33,6 +33,7 @@ process.exitCode = await runCommand(process.argv.slice(2), {
     tell: (message) => void process.send?.(message),
     receive: (listener) => void process.on("message", listener),
     exit: (code) => process.exit(code),
+    killAfter: (ms) => void setTimeout(() => process.kill(process.pid, "SIGKILL"), ms).unref(),
   },
 });
 if (process.connected) process.disconnect();

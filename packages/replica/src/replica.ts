@@ -1,7 +1,8 @@
 // Opens a replica and keeps it running.
 //
 // The replica runs one instance (instance.ts) at a time. If the data of an instance is corrupt, the next
-// instance recovers from the other members, and servers see a recovering replica. Any other error stops the replica.
+// instance recovers from the other members, and servers see a recovering replica. Any other error stops the replica
+// within `FAILURE_CLOSE_MS`, so that a service manager can start it again.
 
 import type { KeyObject } from "node:crypto";
 import { getHeapStatistics } from "node:v8";
@@ -58,7 +59,7 @@ import {
 } from "@quorate/server";
 import { openBackup } from "./backup/backup-file.ts";
 import { type Clock, SYSTEM_CLOCK } from "./base/clock.ts";
-import { StorageError } from "./base/storage-error.ts";
+import { deviceError, StorageError } from "./base/storage-error.ts";
 import type { EncryptionKeys } from "./crypto/encryption-key.ts";
 import { createNodeCrypto } from "./crypto/index.ts";
 import { publicKeyOf } from "./crypto/keys.ts";
@@ -139,19 +140,16 @@ export interface OpenedReplica extends RunningReplica {
 /** Resolves when the replica takes part in consensus. It may not be ready to serve yet. */
 export async function openReplica(options: ReplicaOptions): Promise<OpenedReplica> {
   const replica = new OpenReplica(options);
-  try {
-    await replica.begin();
-    return replica;
-  } catch (error) {
-    await replica.close();
-    throw error;
-  }
+  await replica.begin();
+  return replica;
 }
 
 /** Time that `close` waits for pending commands. */
 const DRAIN_MS = 2_000;
 /** Time that `close` keeps the links of observers. Their commands get a refusal meanwhile, and go to another replica. */
 const REDIRECT_MS = 500;
+/** After a failure, the replica counts as stopped after this time, even if a file or a server has not closed. */
+const FAILURE_CLOSE_MS = 5_000;
 const CONFIRM_RETRY_MS = 20;
 /** A replica that is not ready logs the reason after this time, and then repeats it at the interval. */
 const ADVICE_AFTER_MS = 3_000;
@@ -225,6 +223,7 @@ class OpenReplica implements OpenedReplica {
   #pressure: SpacePressure = "none";
   #state: "running" | "closing" | "stopped" = "running";
   #failure: Error | undefined;
+  #failureTimer: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
   #resolveStopped: (stopped: { readonly failure: Error | undefined }) => void = () => undefined;
 
@@ -258,9 +257,9 @@ class OpenReplica implements OpenedReplica {
 
   async begin(): Promise<void> {
     this.#beginning = this.#startInstance(undefined);
-    await this.#beginning;
-    // The disk or the transport may fail before the instance is open.
-    if (this.#failure !== undefined) throw this.#failure;
+    await Promise.race([this.#beginning.catch((cause: unknown) => this.#stopAfter(cause)), this.stopped]);
+    // The disk or the transport may also fail in the background, before the instance is open.
+    if (this.#failure !== undefined) throw (await this.stopped).failure;
     this.#isStarted = true;
     this.#statusHistory = new StatusHistory(
       () => this.#observe(),
@@ -573,8 +572,13 @@ class OpenReplica implements OpenedReplica {
 
   async alive(): Promise<boolean> {
     if (this.#state === "stopped") return false;
-    const pressure = await this.#instance?.data.blockLog?.checkSpace();
-    return pressure !== "hard";
+    const instance = this.#instance;
+    try {
+      return (await instance?.data.blockLog?.checkSpace()) !== "hard";
+    } catch (error) {
+      instance?.consensus.fail(error);
+      return false;
+    }
   }
 
   ready(): { readonly ready: boolean; readonly why: string } {
@@ -592,7 +596,7 @@ class OpenReplica implements OpenedReplica {
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#close(undefined);
+    this.#closing ??= this.#close();
     return this.#closing;
   }
 
@@ -609,7 +613,7 @@ class OpenReplica implements OpenedReplica {
     this.#resolveStopped({ failure: undefined });
   }
 
-  async #close(failure: Error | undefined): Promise<void> {
+  async #close(): Promise<void> {
     try {
       // Servers first: they wait for pending commands, which needs a running replica.
       await Promise.all(this.#servers.map((server) => server.close()));
@@ -617,23 +621,46 @@ class OpenReplica implements OpenedReplica {
       // The caller of `begin` reports the error.
       await this.#beginning.catch(() => undefined);
       const instance = this.#instance;
-      if (failure === undefined && instance?.consensus.feedsObservers === true)
+      if (this.#failure === undefined && instance?.consensus.feedsObservers === true)
         await new Promise((resolve) => setTimeout(resolve, REDIRECT_MS));
       const until = this.#clock.monotonic() + DRAIN_MS;
       while (
-        failure === undefined &&
+        this.#failure === undefined &&
         instance !== undefined &&
         instance.consensus.isWaiting &&
         this.#clock.monotonic() < until
       )
         await new Promise((resolve) => setTimeout(resolve, 5));
       await instance?.end();
+    } catch (cause) {
+      // After a failure, an error of closing is only a consequence.
+      if (this.#failure !== undefined) return;
+      this.#failure = this.#failureOf(cause);
+      throw this.#failure;
     } finally {
-      this.#statusHistory?.stop();
-      this.#state = "stopped";
-      this.#listeners.clear();
-      this.#resolveStopped({ failure });
+      this.#setStopped();
     }
+  }
+
+  #setStopped(): void {
+    clearTimeout(this.#failureTimer);
+    this.#statusHistory?.stop();
+    this.#state = "stopped";
+    this.#listeners.clear();
+    this.#resolveStopped({ failure: this.#failure });
+  }
+
+  /** Stops the replica because of a failure. `stopped` reports the first one. */
+  #stopAfter(cause: unknown): void {
+    if (this.#failure !== undefined || this.#state === "stopped") return;
+    this.#failure = this.#failureOf(cause);
+    this.#failureTimer = setTimeout(() => this.#setStopped(), FAILURE_CLOSE_MS);
+    this.#closing ??= this.#close();
+  }
+
+  #failureOf(cause: unknown): Error {
+    const error = deviceError(`use the data directory ${this.#options.directory}`, cause);
+    return error instanceof Error ? error : new Error(String(error));
   }
 
   /** Opens an instance, and ends it if the replica was closed in the meantime. */
@@ -700,30 +727,22 @@ class OpenReplica implements OpenedReplica {
         );
       },
       execute: (bytes, answer, from) => execute(this, bytes, answer, (command) => this.#reports.refusal(from, command)),
-      onFailure: (failure) => void this.#failed(failure),
+      onFailure: (failure) => this.#failed(this.#failureOf(failure)),
       files,
       bootId,
     };
   }
 
   /** Handles the failure of an instance. Corruption leads to a recovery, any other failure stops the replica. */
-  async #failed(failure: Error): Promise<void> {
+  #failed(failure: Error): void {
     this.#log.error({ error: failure.message, code: (failure as { code?: unknown }).code }, "replica failed");
-    if (this.#state !== "running") return;
     const isCorruption = failure instanceof StorageError && failure.code === "corruption";
     const failed = this.#instance;
-    if (!isCorruption || failed === undefined) {
-      this.#failure = failure;
-      this.#closing ??= this.#close(failure);
-      return;
-    }
-    this.#instance = undefined;
-    this.#beginning = this.#discard(failed).then(() => this.#startInstance(failure.message));
-    try {
-      await this.#beginning;
-    } catch (cause) {
-      this.#failure = cause instanceof Error ? cause : new Error(String(cause));
-      this.#closing ??= this.#close(this.#failure);
+    if (!isCorruption || failed === undefined || this.#closing !== undefined) this.#stopAfter(failure);
+    else {
+      this.#instance = undefined;
+      this.#beginning = this.#discard(failed).then(() => this.#startInstance(failure.message));
+      this.#beginning.catch((cause: unknown) => this.#stopAfter(cause));
     }
   }
 

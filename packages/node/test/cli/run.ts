@@ -38,6 +38,7 @@ export function start(argv: readonly string[], { env = {}, interactive = false, 
     tell: (message) => void messages.push(message),
     receive: () => undefined,
     exit: (code) => void exits.push(code),
+    killAfter: () => undefined,
   };
   const io = {
     stdout: (text: string) => void (output.stdout += text),

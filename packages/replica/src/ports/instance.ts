@@ -4,10 +4,10 @@
 // Nothing is sent before the data are checked. If the state is corrupt, or the log does not reach back to it, the instance
 // starts as after a lost disk.
 
-import { StorageError } from "../base/storage-error.ts";
+import { CorruptState, deviceError, StorageError } from "../base/storage-error.ts";
 import { type DataDirectory, openDataDirectory, statePaths } from "../disk/log/data-directory.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
-import { type OpenedState, openState, StateLost } from "../disk/state/open-state.ts";
+import { type OpenedState, openState } from "../disk/state/open-state.ts";
 import { Scrubber } from "../disk/state/scrubber.ts";
 import { StateTrial } from "../disk/state/state-trial.ts";
 import { removeSuperseded } from "../disk/state/stopped-states.ts";
@@ -28,7 +28,7 @@ export async function openInstance(options: InstanceOptions): Promise<Instance> 
   try {
     return await open(options, options.distrust);
   } catch (error) {
-    if (!(error instanceof StateLost)) throw error;
+    if (!(error instanceof CorruptState)) throw error;
     options.log.error({ why: error.message }, "the state cannot be used; it is rebuilt from the other members");
     return await open(options, error.message);
   }
@@ -54,8 +54,12 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
   const trial = new StateTrial(data.statePath);
   let isOpen = false;
   let corruption: Error | undefined;
-  // The commits of the log are applied again during the start, and can read a corrupt record.
+  let hasFailed = false;
   const onFailure = (failure: Error): void => {
+    // The store and consensus can both report the same failure.
+    if (hasFailed) return;
+    hasFailed = true;
+    // The commits of the log are applied again during the start, and can read a corrupt record.
     if (!isOpen && failure instanceof StorageError && failure.code === "corruption") corruption = failure;
     else options.onFailure(failure);
   };
@@ -69,7 +73,7 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
       });
     }
     options.onStep("log");
-    state = await openState(data, trial, options, (index) => consensus?.flushed(index));
+    state = await openState(data, trial, { ...options, onFailure }, (index) => consensus?.flushed(index));
     const { consensusOptions, start } = await prepareConsensus(options, data, state);
     options.onStep("records");
     const { store } = state;
@@ -77,16 +81,32 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
     consensus = new Consensus({ ...consensusOptions, onFailure });
     await consensus.start(start);
     options.onStep("replay");
-    if (corruption !== undefined) throw new StateLost(corruption.message);
+    if (corruption !== undefined) throw new CorruptState(corruption.message);
     isOpen = true;
     return new OpenInstance(data, trial, state, consensus);
   } catch (error) {
-    trial.end();
-    await consensus?.stop();
-    await state?.store.close();
-    await data.close();
-    throw error;
+    // The first error is the cause of any later one.
+    await closeParts(consensus, trial, state?.store, data).catch(() => undefined);
+    throw deviceError(`open the data directory ${directory}`, error);
   }
+}
+
+/** Closes each part even if another one fails. Such a part is left as after a crash, which every start can handle. */
+async function closeParts(
+  consensus: Consensus | undefined,
+  trial: StateTrial,
+  store: OpenedState["store"] | undefined,
+  data: DataDirectory,
+): Promise<void> {
+  const errors: unknown[] = [];
+  for (const close of [() => consensus?.stop(), () => trial.end(), () => store?.close(), () => data.close()]) {
+    try {
+      await close();
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  if (errors.length > 0) throw errors[0];
 }
 
 class OpenInstance implements Instance {
@@ -107,13 +127,14 @@ class OpenInstance implements Instance {
     this.#scrubber = new Scrubber({
       blockLog: data.blockLog,
       store,
-      onCorruption: (error) => consensus.fail(error),
+      onFailure: (error) => consensus.fail(error),
       onStateRead: () => trial.end(),
     });
   }
 
   end(): Promise<void> {
-    this.#ending ??= this.#end();
+    this.#scrubber.stop();
+    this.#ending ??= closeParts(this.consensus, this.#trial, this.store, this.data);
     return this.#ending;
   }
 
@@ -121,15 +142,5 @@ class OpenInstance implements Instance {
     this.#scrubber.stop();
     this.#ending ??= Promise.all([this.consensus.stop(), this.store.abandon()]).then(() => undefined);
     return this.#ending;
-  }
-
-  async #end(): Promise<void> {
-    this.#scrubber.stop();
-    await this.consensus.stop();
-    this.#trial.end();
-    // What cannot be closed in order is left as after a crash, which every start can handle.
-    const closed = await Promise.allSettled([this.store.close(), this.data.close()]);
-    const failed = closed.find((result) => result.status === "rejected");
-    if (failed !== undefined) throw failed.reason;
   }
 }

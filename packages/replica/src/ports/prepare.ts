@@ -11,15 +11,16 @@ import {
   type Rules,
   type SupervisorStart,
 } from "@quorate/engine";
+import { CorruptState } from "../base/storage-error.ts";
 import { type DataDirectory, DEFAULT_LOG_TUNING } from "../disk/log/data-directory.ts";
 import { keepLevel } from "../disk/log/level-file.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
-import { type OpenedState, StateLost } from "../disk/state/open-state.ts";
+import type { OpenedState } from "../disk/state/open-state.ts";
 import type { ConsensusOptions } from "./consensus.ts";
 import { DivergenceError, describeDivergence } from "./divergence.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 
-/** Throws `StateLost` if the log does not reach back to the state, or if a diverged replica is to be rebuilt. */
+/** Throws `CorruptState` if the log does not reach back to the state, or if a diverged replica is to be rebuilt. */
 export async function prepareConsensus(
   options: InstanceOptions,
   data: DataDirectory,
@@ -34,12 +35,14 @@ export async function prepareConsensus(
   const divergence = divergenceIn(records);
   if (divergence?.isFinal === true)
     throw options.rebuild
-      ? new StateLost(describeDivergence(divergence, epoch))
+      ? new CorruptState(describeDivergence(divergence, epoch))
       : new DivergenceError(divergence, epoch);
   const first = records[0]?.position === 1 ? 0 : firstCheckpoint(records);
   const isNew = records.length === 0 && machine.index === 0;
   if (first > machine.index && !isNew)
-    throw new StateLost(`the state in ${data.statePath} is of commit ${machine.index}, and the log does not follow it`);
+    throw new CorruptState(
+      `the state in ${data.statePath} is of commit ${machine.index}, and the log does not follow it`,
+    );
   const consensusOptions: ConsensusOptions = {
     ...options,
     marker: join(directory, "applying"),

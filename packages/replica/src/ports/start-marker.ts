@@ -2,6 +2,7 @@
 //
 // The file stays open, and each text overwrites the one before. To create the file again takes longer than a small commit.
 import { closeSync, constants, existsSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
+import { onDevice } from "../base/storage-error.ts";
 
 export class StartMarker {
   /** The text that the last start has left. */
@@ -16,8 +17,11 @@ export class StartMarker {
   }
 
   write(text: string): void {
-    this.#file ??= openSync(this.#path, constants.O_WRONLY | constants.O_CREAT);
-    writeSync(this.#file, `${text}\n`, 0);
+    // Another error would count as a defect of the commit, and the log would advise to skip its work.
+    onDevice(`write ${this.#path}`, () => {
+      this.#file ??= openSync(this.#path, constants.O_WRONLY | constants.O_CREAT);
+      writeSync(this.#file, `${text}\n`, 0);
+    });
   }
 
   /** The text stays. */

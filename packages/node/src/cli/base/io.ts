@@ -25,6 +25,8 @@ export interface Host {
   receive(listener: (message: object) => void): void;
   /** Ends the process at once. */
   exit(code: number): void;
+  /** Kills the process if it still runs after this time. `exit` would wait for a thread that a device blocks. */
+  killAfter(ms: number): void;
 }
 
 /** What an action receives. */

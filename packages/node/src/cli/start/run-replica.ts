@@ -33,6 +33,8 @@ export type ReplicaMessage =
 
 const READY_POLL_MS = 25;
 const PROGRESS_MS = 5_000;
+/** Time for the process to print a failure and to end by itself. */
+const EXIT_MS = 2_000;
 const INTERRUPTED = 130;
 
 /** Resolves when a signal has stopped the replica, or it has retired; rejects if the replica stopped for another reason. */
@@ -79,7 +81,10 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
   });
 
   try {
-    const replica = await opening;
+    const replica = await opening.catch((error: unknown) => {
+      io.host?.killAfter(EXIT_MS);
+      throw error;
+    });
     watch(replica, config, files.tls);
     if (config.durability !== "fsync") {
       const { durability } = config;
@@ -102,10 +107,12 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
       config.backup && scheduleBackups(replica, config.backup, { instruments: replica.instruments, log });
     void stopRequested.then(async () => {
       await endBackups?.();
-      await replica.close();
+      // `stopped` reports the failure.
+      await replica.close().catch(() => undefined);
     });
     const { failure } = await replica.stopped;
     clearInterval(poll);
+    if (failure !== undefined) io.host?.killAfter(EXIT_MS);
     await endBackups?.();
     if (failure !== undefined) throw failure;
     if (replica.role === "retired") {

@@ -126,20 +126,20 @@ export async function createDataDirectory(
 /** Throws if another process uses the directory. */
 export async function openDataDirectory(options: DataDirectoryOptions): Promise<DataDirectory> {
   const { directory, files = nodeFiles } = options;
-  checkLevelFile(directory);
-  await checkNotSuperseded(files, directory);
-  // Even the lock changes files.
-  await readCipher(files, options);
-  await makeDurably(files, directory);
-  const unlock = await files.lock(directory);
+  let unlock: (() => Promise<void>) | undefined;
   try {
+    checkLevelFile(directory);
+    await checkNotSuperseded(files, directory);
+    // Even the lock changes files.
+    await readCipher(files, options);
+    await makeDurably(files, directory);
+    unlock = await files.lock(directory);
     await options.onLocked?.();
-    return await open({ ...options, files }, unlock).catch((error: unknown) => {
-      throw deviceError(`open the data directory ${directory}`, error);
-    });
+    return await open({ ...options, files }, unlock);
   } catch (error) {
-    await unlock();
-    throw error;
+    // The next start removes a lock that is left.
+    await unlock?.().catch(() => undefined);
+    throw deviceError(`open the data directory ${directory}`, error);
   }
 }
 
@@ -183,6 +183,9 @@ async function open(
     await encryptLog(files, logDirectory, identity, scan).finally(() => closeAll(scan));
     scan = await scanLog(files, logDirectory, identity);
   }
+  // With durability `os`, an entry confirms only that the operating system has a record.
+  if (durability === "fsync" && scan.instance !== undefined && decodeInstance(scan.instance).durability === "os")
+    scan = { ...scan, confirmed: 0 };
   const blockLog = await BlockLog.begin(scan, {
     ...DEFAULT_LOG_TUNING,
     ...options.tuning,

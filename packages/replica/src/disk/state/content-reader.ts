@@ -4,7 +4,7 @@
 // keys that do not enclose the wanted one. So the reader checks the neighbours of each missing key and of each range.
 import type { ByteString, Entry, Range, StoreReader } from "@quorate/machine";
 import type { Database, RangeOptions, Transaction } from "lmdb";
-import { StorageError } from "../../base/storage-error.ts";
+import { stateError } from "../../base/storage-error.ts";
 import { corruptRecord, unseal } from "./stored-record.ts";
 
 export type Content = Database<Buffer, ByteString>;
@@ -127,14 +127,11 @@ function follows(key: ByteString, previous: ByteString | undefined, reverse: boo
   return previous === undefined || (reverse ? key < previous : key > previous);
 }
 
-/** Errors of LMDB come from corrupt pages or a lack of readers, not from the command that reads. */
+/** Errors of LMDB come from corrupt pages or from the operating system, not from the command that reads. */
 export function reading<Result>(read: () => Result): Result {
   try {
     return read();
   } catch (cause) {
-    if (cause instanceof StorageError) throw cause;
-    if (String(cause).includes("MDB_READERS_FULL"))
-      throw new StorageError("storage-failed", "the state has too many readers; start the replica again", cause);
-    throw new StorageError("corruption", `cannot read the state: ${String(cause)}`, cause);
+    throw stateError("read the state", cause);
   }
 }

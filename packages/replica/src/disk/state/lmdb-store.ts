@@ -4,8 +4,10 @@
 // The file contains the state together with the index of its commit. A commit is flushed only after the log holds
 // everything that it depends on (`release`). LMDB always syncs, and never writes through a memory map, so after a
 // crash the file holds an earlier state.
+//
+// After a failed write the store writes nothing more: LMDB may then block the next writer for ever.
 
-import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
+import { mkdirSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { crc32 } from "node:zlib";
@@ -22,7 +24,8 @@ import {
   type Write,
 } from "@quorate/machine";
 import { type Database, open, type RootDatabase, type Transaction, TransactionFlags } from "lmdb";
-import { StorageError } from "../../base/storage-error.ts";
+import { CorruptState, deviceError, onDevice, StorageError } from "../../base/storage-error.ts";
+import { syncPath } from "../../base/sync-path.ts";
 import type { Cipher } from "../../crypto/cipher.ts";
 import { encryptedVersion } from "../log/meta.ts";
 import { type Content, reading } from "./content-reader.ts";
@@ -40,7 +43,7 @@ export interface LmdbStoreOptions {
   readonly keepsLeftover?: boolean;
   /** Called when the state of a commit is durable. */
   readonly onFlushed?: (index: CommitIndex) => void;
-  /** Called when a flush fails. Nothing is flushed after that. */
+  /** Called once, when a write fails. Nothing is written after that. */
   readonly onFailure?: (error: unknown) => void;
   /** Longest time between the release of a commit and its flush. */
   readonly flushEveryMs?: number;
@@ -59,8 +62,11 @@ export const ENVIRONMENT = {
   // LMDB sorts the free pages that it has loaded at each commit, which takes seconds for many.
   maxFreeSpaceToLoad: 4000,
   maxFreeSpaceToRetain: 8000,
-  overlappingSync: true,
-  separateFlushed: true,
+  // With this option, a transaction is visible before its sync. A failed sync would reach no caller, and the next start would
+  // build on pages that are not on the device.
+  overlappingSync: false,
+  // With this option, a failed transaction rejects a promise that no caller can handle.
+  eventTurnBatching: false,
   maxDbs: 4,
   // Each open snapshot may hold one: those of backups, and one for each replica that copies the state.
   maxReaders: 512,
@@ -95,9 +101,7 @@ export async function compactState(path: string, bytesMin: number = COMPACTED_BY
 /** Replaces the state in `path` atomically by the closed one in `copy`, and removes that folder. */
 export function replaceStateFile(path: string, copy: string): void {
   const made = join(copy, "data.mdb");
-  const handle = openSync(made, "r+");
-  fsyncSync(handle);
-  closeSync(handle);
+  syncPath(made);
   renameSync(made, join(path, "data.mdb"));
   rmSync(copy, { recursive: true });
 }
@@ -108,8 +112,11 @@ export function replaceStateFile(path: string, copy: string): void {
  */
 async function listFreePages(path: string): Promise<void> {
   const root = open({ path, ...ENVIRONMENT });
-  await metaOf(root).put("compacted", true);
-  await root.close();
+  try {
+    metaOf(root).putSync("compacted", true);
+  } finally {
+    await root.close();
+  }
 }
 
 const metaOf = (root: RootDatabase): Table => root.openDB<unknown, string>({ name: "meta", encoding: "json" });
@@ -167,6 +174,12 @@ const SCRUB_BYTES = 1024 * 1024;
 const SCRUB_RECORDS = 1_000;
 /** Keys that one step of `checkKeys` or `lookUpKeys` reads. */
 const KEYS_PER_STEP = 10_000;
+
+/** LMDB rejects a failed transaction with a general error, which holds a promise of the real one. */
+async function causeOf(error: unknown): Promise<unknown> {
+  const { commitError } = error as { readonly commitError?: Promise<never> };
+  return (await commitError?.catch((cause: unknown) => cause)) ?? error;
+}
 
 const randomShare = (): number => SHARE_MIN + (1 - SHARE_MIN) * Math.random();
 
@@ -366,7 +379,7 @@ export class LmdbStore implements Store {
       if (++count % KEYS_PER_STEP === 0) yield;
     }
     const expected = entryCount(content);
-    if (count !== expected) throw new StorageError("corruption", `the state has ${count} of ${expected} records`);
+    if (count !== expected) throw new CorruptState(`the state has ${count} of ${expected} records`);
   }
 
   /**
@@ -402,13 +415,13 @@ export class LmdbStore implements Store {
       throw new StorageError("storage-failed", "the states of earlier restores are being removed");
     const content = this.#contents[name];
     // A restored state that was replaced before it became durable.
-    if (content.getKeysCount({ limit: 1 }) > 0) content.clearSync();
+    if (content.getKeysCount({ limit: 1 }) > 0) this.#writeNow(() => content.clearSync());
     let waiting: Entry[] = [];
     let waitingBytes = 0;
     const filter = new KeyFilter(0);
     const fill = this.#format.filler(content);
     const write = (): void => {
-      this.#root.transactionSync(() => fill(waiting), TransactionFlags.ABORTABLE);
+      this.#writeNow(() => this.#root.transactionSync(() => fill(waiting), TransactionFlags.ABORTABLE));
       waiting = [];
       waitingBytes = 0;
     };
@@ -455,7 +468,7 @@ export class LmdbStore implements Store {
   /** Makes a restored state durable before it returns. */
   keepRestored(): void {
     const { content, index } = this.#current;
-    this.#root.transactionSync(() => this.#meta.putSync("current", withSum(this.#current)));
+    this.#writeNow(() => this.#root.transactionSync(() => this.#meta.putSync("current", withSum(this.#current))));
     if (this.#flushing === undefined) this.#setDurable(content);
     else this.#kept = this.#current;
     // The replaced state may have had a higher index.
@@ -483,10 +496,10 @@ export class LmdbStore implements Store {
 
   async #close(): Promise<void> {
     clearTimeout(this.#timer);
-    this.collect();
     try {
+      this.collect();
       await this.flush();
-      this.#extendFile();
+      onDevice(`extend the state in ${this.#options.path}`, () => this.#extendFile());
     } finally {
       await this.#root.close();
     }
@@ -537,7 +550,7 @@ export class LmdbStore implements Store {
   #readMeta(name: string): object {
     const { sum, ...entry } = (reading(() => this.#meta.get(name)) ?? {}) as { readonly sum?: number };
     if (sum === crc32(JSON.stringify(entry))) return entry;
-    throw new StorageError("corruption", `the entry "${name}" in ${this.#options.path} is corrupt`);
+    throw new CorruptState(`the entry "${name}" in ${this.#options.path} is corrupt`);
   }
 
   #newFilter(): KeyFilter {
@@ -581,7 +594,7 @@ export class LmdbStore implements Store {
         // A busy state machine hands its changes over by itself, and pauses while it does.
         this.#flush(!full && performance.now() - this.#releasedAt >= IDLE_SHARE * flushEveryMs).then(
           () => this.#plan(),
-          (error: unknown) => this.#options.onFailure?.(error),
+          (error: unknown) => this.#fail(error),
         );
       },
       full ? 0 : this.#share * flushEveryMs,
@@ -599,7 +612,8 @@ export class LmdbStore implements Store {
         content,
         commits.map(({ writes }) => writes),
       );
-      // One transaction, written by a thread of LMDB.
+      if (this.#failure !== undefined) throw this.#failure;
+      // One transaction, written and synced by a thread of LMDB.
       await this.#root.batch(() => {
         for (const [key, record] of records) {
           if (record === undefined) void content.remove(key);
@@ -617,7 +631,6 @@ export class LmdbStore implements Store {
       this.#setDurable(current.content);
       if (this.#current !== current) {
         // A restore has replaced the state. Until its commit is released, a restart finds the old one.
-        await this.#root.flushed;
         this.#flushed = Math.max(this.#flushed, index);
         return;
       }
@@ -627,10 +640,8 @@ export class LmdbStore implements Store {
       this.#waiting.splice(0, commits.length);
       for (const { bytes } of commits) this.#waitingBytes -= bytes;
       this.#overlay = this.#replay();
-      await this.#root.flushed;
     } catch (error) {
-      this.#failure = error;
-      throw error;
+      throw this.#fail(await causeOf(error));
     }
     // If a restore came after the transaction, `index` belongs to the replaced state.
     if (this.#kept !== undefined) this.#useKept();
@@ -639,6 +650,25 @@ export class LmdbStore implements Store {
       this.#options.onFlushed?.(index);
     }
     this.#plan();
+  }
+
+  /** Runs a transaction in this thread. */
+  #writeNow(write: () => void): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    try {
+      write();
+    } catch (error) {
+      throw this.#fail(error);
+    }
+  }
+
+  /** Returns the first failure. */
+  #fail(cause: unknown): unknown {
+    if (this.#failure === undefined) {
+      this.#failure = deviceError(`write the state in ${this.#options.path}`, cause);
+      this.#options.onFailure?.(this.#failure);
+    }
+    return this.#failure;
   }
 
   #useKept(): void {
@@ -655,10 +685,11 @@ export class LmdbStore implements Store {
 
   /** Empties a database in a thread of LMDB: for a large one this takes seconds. The next start removes what is left. */
   #clear(name: Current["content"]): void {
+    if (this.#failure !== undefined) return;
     this.#clearing.add(name);
     this.#contents[name].clearAsync().then(
       () => this.#clearing.delete(name),
-      (error: unknown) => this.#options.onFailure?.(error),
+      async (error: unknown) => this.#fail(await causeOf(error)),
     );
   }
 

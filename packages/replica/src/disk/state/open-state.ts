@@ -21,16 +21,13 @@ import {
 } from "@quorate/machine";
 import type { Log } from "@quorate/server";
 import { backupPieces, checkBackup } from "../../backup/backup-file.ts";
-import { StorageError } from "../../base/storage-error.ts";
+import { CorruptState, deviceError, StorageError, stateError } from "../../base/storage-error.ts";
 import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
 import { createNodeCrypto, keyStream, verifySignature } from "../../crypto/node-crypto.ts";
 import type { DataDirectory } from "../log/data-directory.ts";
 import { encryptState } from "./encrypt-state.ts";
 import { compactState, LmdbStore } from "./lmdb-store.ts";
 import type { StateTrial } from "./state-trial.ts";
-
-/** The state cannot be used: the replica has to begin without its data. */
-export class StateLost extends Error {}
 
 export interface OpenedState {
   readonly store: LmdbStore;
@@ -58,7 +55,7 @@ export interface StateOptions {
   readonly onFailure: (failure: Error) => void;
 }
 
-/** Throws `StateLost` if the state is corrupt. */
+/** Throws `CorruptState` if the state is corrupt. */
 export async function openState(
   data: DataDirectory,
   trial: StateTrial,
@@ -69,7 +66,7 @@ export async function openState(
   let store: LmdbStore | undefined;
   try {
     const { damage, isSuspect } = await trial.begin();
-    if (damage !== undefined) throw new StateLost(damage);
+    if (damage !== undefined) throw new CorruptState(damage);
     // If the file is corrupt, the next steps find that.
     await compactState(data.statePath).catch((cause: unknown) =>
       options.log.warn({ cause }, "cannot shrink the state file"),
@@ -88,10 +85,8 @@ export async function openState(
     if (genesis.initialState !== undefined && isFounder && store.index === 0 && store.isEmpty)
       await fillState(store, digesters.digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
-    const machine = openMachine(
-      { store, config: configOf(genesis.limits), cluster, ...digesters, modules, cacheBytes, skip: options.skip },
-      data.statePath,
-    );
+    const config = configOf(genesis.limits);
+    const machine = createMachine({ store, config, cluster, ...digesters, modules, cacheBytes, skip: options.skip });
     options.onStep("state");
     const isRebooted = data.start.kind === "restart" && !data.start.isSameBoot;
     if (isSuspect || isRebooted || store.usedBytes <= SMALL_STATE_BYTES) {
@@ -100,8 +95,9 @@ export async function openState(
     }
     return { store, machine };
   } catch (error) {
-    await store?.close();
-    throw error;
+    // The first error is the cause of any error of `close`.
+    await store?.close().catch(() => undefined);
+    throw deviceError(`open the state in ${data.statePath}`, error);
   }
 }
 
@@ -111,9 +107,7 @@ async function encrypt(
   options: StateOptions,
 ): Promise<void> {
   options.log.warn({ path, bytes: store.usedBytes }, "the state is not encrypted; encrypting it");
-  await encryptState(store, { path, cipher, genesisHash: options.genesisHash }).catch((error: unknown) => {
-    throw error instanceof StorageError && error.code === "corruption" ? unreadable(path, error) : error;
-  });
+  await encryptState(store, { path, cipher, genesisHash: options.genesisHash });
 }
 
 export function clusterOf({ genesis, genesisHash }: Pick<StateOptions, "genesis" | "genesisHash">): Cluster {
@@ -162,17 +156,7 @@ function openStore(
       onFailure: (error) => onFailure(error instanceof Error ? error : new Error(String(error))),
     });
   } catch (error) {
-    if (error instanceof StorageError && error.code !== "corruption") throw error;
-    throw new StateLost(`the state in ${data.statePath} cannot be opened: ${String(error)}`);
-  }
-}
-
-/** The machine reads its first records, which can be corrupt. */
-function openMachine(options: Parameters<typeof createMachine>[0], path: string): Machine {
-  try {
-    return createMachine(options);
-  } catch (error) {
-    throw error instanceof StorageError ? unreadable(path, error) : error;
+    throw stateError(`open the state in ${data.statePath}`, error);
   }
 }
 
@@ -181,15 +165,11 @@ async function checkKeys(store: LmdbStore, path: string): Promise<void> {
     for (const _ of store.checkKeys()) await setImmediate();
     if (store.isEmpty && store.index > 0) throw new Error(`it has no record at commit ${store.index}`);
   } catch (error) {
-    throw unreadable(path, error);
+    throw stateError(`read the state in ${path}`, error);
   }
 }
 
-function unreadable(path: string, cause: unknown): StateLost {
-  return new StateLost(`the state in ${path} cannot be read: ${String(cause)}`);
-}
-
-/** Throws `StateLost` if the state is corrupt. Health checks are answered meanwhile. */
+/** Throws `CorruptState` if the state is corrupt. Health checks are answered meanwhile. */
 export async function verifyState(store: LmdbStore, machine: Machine, path: string): Promise<void> {
   let isSound = false;
   try {
@@ -203,7 +183,7 @@ export async function verifyState(store: LmdbStore, machine: Machine, path: stri
     }
     for (const _ of store.lookUpKeys()) await setImmediate();
   } catch (error) {
-    throw unreadable(path, error);
+    throw stateError(`read the state in ${path}`, error);
   }
-  if (!isSound) throw new StateLost(`the state in ${path} is not what its commits have made`);
+  if (!isSound) throw new CorruptState(`the state in ${path} is not what its commits have made`);
 }

@@ -8,7 +8,7 @@ import type { LmdbStore } from "./index.ts";
 export interface ScrubberOptions {
   readonly blockLog: BlockLog | undefined;
   readonly store: LmdbStore;
-  readonly onCorruption: (error: unknown) => void;
+  readonly onFailure: (error: unknown) => void;
   /** Called once, when each record of the state was read at least once. */
   readonly onStateRead: () => void;
 }
@@ -32,7 +32,7 @@ export class Scrubber {
     this.#options = options;
     this.#timer = setInterval(() => void this.#look(), EVERY_MS);
     this.#timer.unref();
-    this.#planFilter();
+    this.#guard(() => this.#planFilter());
   }
 
   stop(): void {
@@ -51,27 +51,33 @@ export class Scrubber {
   }
 
   #fillFilter(): void {
-    const { onCorruption, store } = this.#options;
+    const { store } = this.#options;
     this.#filterTimer = undefined;
-    try {
+    this.#guard(() => {
       if (store.unfilteredFrom !== undefined) store.scrub(store.unfilteredFrom, STATE_RECORDS);
       this.#planFilter();
+    });
+  }
+
+  #guard(run: () => void): void {
+    try {
+      run();
     } catch (error) {
-      onCorruption(error);
+      this.#options.onFailure(error);
     }
   }
 
   async #look(): Promise<void> {
     if (this.#busy) return;
     this.#busy = true;
-    const { blockLog, onCorruption, store } = this.#options;
+    const { blockLog, onFailure, store } = this.#options;
     try {
       this.#planFilter();
       this.#from = store.scrub(this.#from, STATE_RECORDS) ?? "";
       await blockLog?.scrub(LOG_BYTES);
       await blockLog?.checkSpace();
     } catch (error) {
-      if (!this.#stopped) onCorruption(error);
+      if (!this.#stopped) onFailure(error);
     }
     this.#busy = false;
   }

@@ -7,6 +7,7 @@ import { spawn } from "node:child_process";
 import { closeSync, existsSync, fstatSync, openSync, readSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import { onDevice, StorageError } from "../../base/storage-error.ts";
 import { ENVIRONMENT } from "./lmdb-store.ts";
 
 /** Signals of a crash. Signals that users send to stop a process are not among them. */
@@ -15,7 +16,9 @@ const CRASH_SIGNALS: ReadonlySet<string | null> = new Set(["SIGSEGV", "SIGBUS", 
 /** Runs in the child process. Only a compacting copy reads the list of free pages. */
 const READER = `
   const [lmdb, options, copy] = process.argv.slice(1);
-  const root = require(lmdb).open(JSON.parse(options));
+  const { open } = require(lmdb);
+  require("node:fs").writeSync(1, "reading");
+  const root = open(JSON.parse(options));
   for (const name of ["meta", "a", "b", "c"]) {
     const content = root.openDB({ name, encoding: "binary", keyEncoding: "binary" });
     let before;
@@ -60,7 +63,7 @@ export class StateTrial {
 
   /** Removes the marker. Call it when each record was read once, or when the state is closed. */
   end(): void {
-    rmSync(this.#mark, { force: true });
+    onDevice(`remove ${this.#mark}`, () => rmSync(this.#mark, { force: true }));
   }
 }
 
@@ -113,13 +116,21 @@ function sizesOf(path: string): Sizes | undefined {
 async function crashesReader(path: string, readsFreePages: boolean): Promise<boolean> {
   const lmdb = createRequire(import.meta.url).resolve("lmdb");
   const copy = join(path, "trial");
-  // With other options, LMDB could choose a transaction that was not durable when the machine crashed.
   const words = ["-e", READER, lmdb, JSON.stringify({ path, ...ENVIRONMENT }), ...(readsFreePages ? [copy] : [])];
   const removeCopy = (): void => rmSync(copy, { recursive: true, force: true });
   removeCopy();
   return await new Promise<boolean>((resolve, reject) => {
-    const reader = spawn(process.execPath, words, { stdio: "ignore", env: {} });
+    const reader = spawn(process.execPath, words, { stdio: ["ignore", "pipe", "ignore"], env: {} });
     reader.once("error", reject);
-    reader.once("exit", (_, signal) => resolve(CRASH_SIGNALS.has(signal)));
+    // Node.js also aborts if it cannot start, for lack of memory, threads or files. That says nothing about the state.
+    let hasBegun = false;
+    reader.stdout?.on("data", () => (hasBegun = true));
+    reader.once("close", (code, signal) => {
+      if (hasBegun) return resolve(CRASH_SIGNALS.has(signal));
+      const what = `check the state in ${path}: a child process has ended with ${signal ?? code} at its start`;
+      reject(
+        new StorageError("storage-failed", `${what}; raise the limits of the process, then start the replica again`),
+      );
+    });
   }).finally(removeCopy);
 }

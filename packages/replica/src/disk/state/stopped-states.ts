@@ -3,10 +3,10 @@
 import { rm } from "node:fs/promises";
 import { type CommitIndex, type Genesis, LevelError } from "@quorate/core";
 import { configOf, createMachine, type Machine, type Module, type Store } from "@quorate/machine";
-import { StorageError } from "../../base/storage-error.ts";
+import { CorruptState, StorageError, stateError } from "../../base/storage-error.ts";
 import type { Cipher } from "../../crypto/cipher.ts";
 import { LmdbStore } from "./lmdb-store.ts";
-import { clusterOf, digestersOf, type OpenedState, StateLost, verifyState } from "./open-state.ts";
+import { clusterOf, digestersOf, type OpenedState, verifyState } from "./open-state.ts";
 import { examineState } from "./state-trial.ts";
 
 export interface Cluster {
@@ -30,9 +30,10 @@ export async function verifyStates(paths: readonly string[], cluster: Cluster): 
   const states: StoppedState[] = [];
   for (const path of paths) {
     const state = await verifyStopped(path, cluster).catch((cause: unknown): StoppedState => {
-      const message = cause instanceof Error ? cause.message : String(cause);
-      const code = cause instanceof LevelError ? "version" : "corruption";
-      const error = cause instanceof StorageError ? cause : new StorageError(code, message, cause);
+      const error =
+        cause instanceof LevelError
+          ? new StorageError("version", cause.message, cause)
+          : stateError(`read the state in ${path}`, cause);
       return { path, kind: "unusable", error };
     });
     states.push(state);
@@ -42,7 +43,7 @@ export async function verifyStates(paths: readonly string[], cluster: Cluster): 
 
 async function verifyStopped(path: string, cluster: Cluster): Promise<StoppedState> {
   const { damage } = await examineState(path, true);
-  if (damage !== undefined) throw new StateLost(damage);
+  if (damage !== undefined) throw new CorruptState(damage);
   const { machine, store } = await openStopped(path, cluster);
   try {
     await verifyState(store, machine, path);

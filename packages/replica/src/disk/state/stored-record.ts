@@ -1,7 +1,7 @@
 // A record in LMDB: the value, then a checksum of key and value. LMDB itself does not detect corrupt pages.
 import { crc32 } from "node:zlib";
 import type { ByteString } from "@quorate/machine";
-import { StorageError } from "../../base/storage-error.ts";
+import { CorruptState } from "../../base/storage-error.ts";
 
 const CHECKSUM_BYTES = 4;
 
@@ -76,9 +76,6 @@ export function unseal(key: ByteString, record: Buffer): ByteString {
   return record.toString("latin1", 0, record.length - CHECKSUM_BYTES);
 }
 
-export function corruptRecord(key: ByteString): StorageError {
-  return new StorageError(
-    "corruption",
-    `the record ${Buffer.from(key, "latin1").toString("hex")} of the state is corrupt`,
-  );
+export function corruptRecord(key: ByteString): CorruptState {
+  return new CorruptState(`the record ${Buffer.from(key, "latin1").toString("hex")} of the state is corrupt`);
 }

@@ -4,7 +4,7 @@
 // So a reader notices each node that is missing, changed, moved or old.
 import type { ByteString, Entry, Range, StoreReader } from "@quorate/machine";
 import type { Transaction } from "lmdb";
-import { StorageError } from "../../base/storage-error.ts";
+import { CorruptState } from "../../base/storage-error.ts";
 import { type Allocate, type Cipher, scratch } from "../../crypto/cipher.ts";
 import { type Content, reading } from "./content-reader.ts";
 import { ID_BYTES, NODE_BYTES, TreeNode } from "./tree-node.ts";
@@ -138,6 +138,6 @@ export class TreeReader implements StoreReader {
   #decrypt(id: number, message: Buffer | undefined, allocate: Allocate): Buffer {
     const bytes = message && this.#cipher.decrypt("node", id, message, allocate);
     if (bytes !== undefined) return bytes;
-    throw new StorageError("corruption", `the node ${id} of the state is ${message ? "corrupt" : "missing"}`);
+    throw new CorruptState(`the node ${id} of the state is ${message ? "corrupt" : "missing"}`);
   }
 }
