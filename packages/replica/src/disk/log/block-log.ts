@@ -4,6 +4,9 @@
 // `sync` returns a sequence only when that record and all before it are durable: on the device, or in the operating
 // system with durability `os`. After a crash, the log is a prefix of the appended records that contains every durable
 // one. After a failed write or sync, the log accepts nothing more, because the content of the device is unknown.
+//
+// After a failed sync, Linux keeps the pages in its cache, but marks them as clean. The next process reads them, and its sync
+// succeeds without writing them. So each opening writes all entries again that follow the last confirmed record.
 
 import { performance } from "node:perf_hooks";
 import { invariant, type Round } from "@quorate/core";
@@ -82,16 +85,18 @@ export class BlockLog {
   #failure: unknown;
   #closing: Promise<void> | undefined;
 
-  /** Continues a scanned log: erases torn writes, syncs the rest, and writes an `instance` entry. */
+  /** Continues a scanned log: erases torn writes, makes the rest durable, and writes an `instance` entry. */
   static async begin(scan: LogScan, options: BlockLogOptions): Promise<BlockLog> {
     if (scan.damage !== undefined) throw scan.damage;
     for (const { segment, from, to } of scan.torn) await segment.file.writeLater(Buffer.alloc(to - from), from);
-    // The engine treats all scanned records as durable, but the last process may have died before its sync.
+    // The engine treats all scanned records as durable, but the last process may have died before its sync, or in it.
+    for (const segment of scan.segments) await segment.rewriteFrom(scan.confirmed);
     for (const segment of new Set([...scan.segments, ...scan.torn.map((torn) => torn.segment)])) {
       await segment.file.sync();
     }
     for (const path of scan.discarded) await options.files.remove(path);
-    if (scan.discarded.length > 0) await options.files.syncDirectory(options.directory);
+    // The same holds for the name of the newest spare segment.
+    await options.files.syncDirectory(options.directory);
     const isUniform = [...scan.segments, ...scan.spares].every(({ cipher }) => cipher === options.identity.cipher);
     invariant(isUniform, "only a part of the log is encrypted");
     const log = new BlockLog(scan, options);
@@ -243,7 +248,7 @@ export class BlockLog {
     return { records: to - from + 1, bytes, lap };
   }
 
-  /** Updates the pressure from the free space on the disk. */
+  /** Updates the pressure from the free space on the disk. Throws if a segment could not be prepared for another reason. */
   async checkSpace(): Promise<SpacePressure> {
     await this.#spares.check();
     return this.#pressure;

@@ -23,10 +23,13 @@ export class EndFile {
     const path = join(directory, NAME);
     const file = await ((await files.list(directory)).includes(NAME) ? files.open(path) : files.create(path));
     try {
-      // A killed process may have left the name or the last record in the page cache only.
+      // A killed process may have left the name or the last record in the page cache only. After a failed sync, only a new
+      // write brings the record to the device.
+      const bytes = await readAll(file);
+      file.write(bytes, 0);
       await file.sync();
       await files.syncDirectory(directory);
-      return new EndFile(path, file, await readAll(file), crc32(genesisHash));
+      return new EndFile(path, file, bytes, crc32(genesisHash));
     } catch (error) {
       file.close();
       throw error;

@@ -29,6 +29,8 @@ export interface LogScan {
   readonly discarded: readonly string[];
   /** Sequence of the newest record; 0 if there is none. */
   readonly sequence: number;
+  /** Sequence of the newest record that a later entry confirms as durable; 0 if there is none. */
+  readonly confirmed: number;
   /** Content of the last `instance` entry. */
   readonly instance: Uint8Array | undefined;
   /** Whether the log was closed in order. */
@@ -80,6 +82,7 @@ class Scanner {
   readonly #discarded: string[] = [];
   #torn: { segment: Segment; from: number; to: number }[] = [];
   #sequence = 0;
+  #confirmed = 0;
   #instance: Uint8Array | undefined;
   #stopped = false;
   #broken = false;
@@ -126,6 +129,7 @@ class Scanner {
       torn: this.#torn,
       discarded: [...this.stale, ...this.#discarded],
       sequence: this.#sequence,
+      confirmed: this.#confirmed,
       instance: this.#instance,
       stopped: this.#stopped,
       damage: this.#damage,
@@ -150,6 +154,7 @@ class Scanner {
         segment.index(round, offset);
         this.#sequence = sequence;
       } else if (kind === "instance") this.#instance = new Uint8Array(payload);
+      this.#confirmed = Math.max(this.#confirmed, header.durable);
       this.#stopped = kind === "stop";
       offset += ENTRY_HEADER_BYTES + payload.length;
       segment.end = offset;

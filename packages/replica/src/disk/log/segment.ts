@@ -170,6 +170,13 @@ export class Segment {
     });
   }
 
+  /** Writes a record again, and all entries after it. If the record is in an earlier segment, writes all entries again. */
+  async rewriteFrom(sequence: number): Promise<void> {
+    if (sequence > this.last) return;
+    const start = sequence > this.base ? this.offsetOf(sequence) : SEGMENT_HEADER_BYTES;
+    await this.file.writeLater(await this.#read(start, this.end), start);
+  }
+
   async #checkHeader(): Promise<void> {
     const header = await this.#read(0, SEGMENT_HEADER_BYTES);
     const isValid = header.length === SEGMENT_HEADER_BYTES && crc32(header.subarray(0, SUM_AT)) === this.salt;

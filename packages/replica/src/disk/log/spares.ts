@@ -89,11 +89,13 @@ export class Spares {
     });
   }
 
-  /** Reads the free space, and prepares missing segments. */
+  /** Reads the free space, and prepares missing segments. Throws if the device has failed. */
   async check(): Promise<void> {
     this.freeBytes = this.#options.files.freeBytes(this.#options.directory);
     this.refill();
     await this.#working;
+    // The log would otherwise fail much later, when it has used up the spare segments.
+    if (this.#failure !== undefined) throw this.#failure;
     this.#changed();
   }
 
@@ -114,7 +116,8 @@ export class Spares {
     try {
       while (this.#hasWork) {
         // One at a time, each synced before the next: a crash must not leave a gap between the segments.
-        const obsolete = this.#obsolete.shift();
+        // For the same reason, a segment stays first in the list until its name is gone, even if the disk is full.
+        const [obsolete] = this.#obsolete;
         if (obsolete === undefined) await this.#add(await this.#create());
         else if (this.#isReusable(obsolete)) await this.#add(await this.#reuse(obsolete));
         else await this.#remove(obsolete);
@@ -134,6 +137,7 @@ export class Spares {
   async #remove({ path }: Segment): Promise<void> {
     const { directory, files } = this.#options;
     await files.remove(path);
+    this.#obsolete.shift();
     await files.syncDirectory(directory);
   }
 
@@ -141,6 +145,7 @@ export class Spares {
   async #reuse({ path }: Segment): Promise<Buffer> {
     const { directory, files, identity } = this.#options;
     await files.rename(path, this.#making);
+    this.#obsolete.shift();
     // Under its old name, the file would be corrupt with the new header.
     await files.syncDirectory(directory);
     const header = encodeSegmentHeader(identity, this.#next);

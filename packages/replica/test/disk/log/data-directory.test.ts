@@ -329,3 +329,28 @@ it("the directory id changes whenever records may be lost, also those of a log t
   const later = [await idAfter({ bootId: "boot 3" }), await idAfter({ bootId: "boot 3", distrust: "corrupt state" })];
   expect(new Set([second, ...later]).size).toBe(3);
 });
+
+it("a start with durability fsync makes all records durable after a failed sync with durability os", async () => {
+  const files = await made();
+  const failed = await open(files, { durability: "os" });
+  const records = [1, 2, 3].map((sequence) => record(sequence, 700));
+  for (const each of records) {
+    failed.blockLog!.append([each]);
+    await failed.blockLog!.sync();
+  }
+  files.failsNextSync = /\.log$/;
+  await expect(failed.close()).rejects.toMatchObject({ code: "storage-failed" });
+  await open(files);
+  const again = await open(files.afterPowerLoss({ sector: () => false, names: () => 0 }), { bootId: "boot 2" });
+  expect(await recordsOf(again.blockLog!)).toEqual(records);
+});
+
+it("the check of the space reports a spare segment that the device has refused", async () => {
+  const files = await made();
+  const log = (await open(files)).blockLog!;
+  await log.checkSpace();
+  files.failsNextSync = /making/;
+  log.append([record(1, 3000), record(2, 3000)]);
+  await log.sync();
+  await expect(log.checkSpace()).rejects.toMatchObject({ code: "storage-failed" });
+});

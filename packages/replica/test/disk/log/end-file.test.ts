@@ -48,3 +48,13 @@ it("a corrupt certificate and all later ones are dropped, and can be appended ag
     { numRuns: 20 },
   );
 });
+
+it("a certificate whose sync has failed is durable after the next opening", async () => {
+  const files = new MemoryFiles();
+  const certificate = new Uint8Array(1_500).fill(7);
+  const failed = await open(files);
+  files.failsNextSync = /ends/;
+  expect(() => failed.append(certificate)).toThrow("/data/ends");
+  expect((await open(files)).found).toEqual([certificate]);
+  expect((await open(files.afterPowerLoss({ sector: () => false, names: () => 0 }))).found).toEqual([certificate]);
+});

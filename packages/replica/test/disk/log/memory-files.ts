@@ -1,6 +1,7 @@
 // A simulated disk that can lose power at any write or sync. Then each sector written since the last sync of its file
 // is old or new, as the test chooses. Names that were created or removed since the last sync of their folder survive
-// in order, as in a journalling file system.
+// in order, as in a journalling file system. A failed sync drops its sectors, as Linux does: they can still be read, but reach the
+// device only if they are written again.
 import { dirname } from "node:path";
 import { type Files, type OpenFile, StorageError } from "../../../src/disk/log/index.ts";
 
@@ -13,6 +14,8 @@ interface Content {
   durable: Buffer;
   /** Sectors that were written since the last sync. */
   dirty: Set<number>;
+  /** Sectors whose sync has failed, and that were not written since. */
+  dropped: Set<number>;
 }
 
 interface NameChange {
@@ -37,11 +40,13 @@ export class MemoryFiles implements Files {
   /** Whether syncs do nothing. */
   ignoreSyncs = false;
   syncs = 0;
+  /** The next sync of a file with such a path fails. */
+  failsNextSync: RegExp | undefined;
   /** Called before every write and sync. Tests cut the power here. */
   onStep: () => void = () => undefined;
 
   create(path: string): Promise<OpenFile> {
-    const content: Content = { bytes: Buffer.alloc(0), durable: Buffer.alloc(0), dirty: new Set() };
+    const content: Content = { bytes: Buffer.alloc(0), durable: Buffer.alloc(0), dirty: new Set(), dropped: new Set() };
     this.#rename(path, content);
     return Promise.resolve(this.#handle(content));
   }
@@ -107,8 +112,8 @@ export class MemoryFiles implements Files {
     for (const change of this.#changes.slice(0, names(this.#changes.length))) this.#applyName(left, change);
     return MemoryFiles.#of(left, (content) => {
       const bytes = Buffer.from(content.bytes);
-      for (const at of content.dirty) {
-        if (sector()) continue;
+      for (const at of [...content.dirty, ...content.dropped]) {
+        if (content.dirty.has(at) && sector()) continue;
         const from = at * SECTOR_BYTES;
         const to = Math.min(from + SECTOR_BYTES, bytes.length);
         bytes.fill(0, from, to);
@@ -125,8 +130,13 @@ export class MemoryFiles implements Files {
     const copy = (content: Content): Content => {
       const known = copies.get(content);
       if (known !== undefined) return known;
-      const { bytes, durable, dirty } = content;
-      const made = { bytes: Buffer.from(bytes), durable: Buffer.from(durable), dirty: new Set(dirty) };
+      const { bytes, durable, dirty, dropped } = content;
+      const made = {
+        bytes: Buffer.from(bytes),
+        durable: Buffer.from(durable),
+        dirty: new Set(dirty),
+        dropped: new Set(dropped),
+      };
       copies.set(content, made);
       return made;
     };
@@ -149,7 +159,7 @@ export class MemoryFiles implements Files {
     const files = new MemoryFiles();
     for (const [path, content] of names) {
       const bytes = read(content);
-      const copy: Content = { bytes, durable: Buffer.from(bytes), dirty: new Set() };
+      const copy: Content = { bytes, durable: Buffer.from(bytes), dirty: new Set(), dropped: new Set() };
       files.#names.set(path, copy);
       files.#durableNames.set(path, copy);
     }
@@ -209,10 +219,18 @@ export class MemoryFiles implements Files {
       content.bytes = Buffer.concat([content.bytes, Buffer.alloc(growth)]);
     }
     content.bytes.set(bytes, position);
-    for (let at = Math.floor(position / SECTOR_BYTES); at * SECTOR_BYTES < end; at++) content.dirty.add(at);
+    for (let at = Math.floor(position / SECTOR_BYTES); at * SECTOR_BYTES < end; at++) {
+      content.dirty.add(at);
+      content.dropped.delete(at);
+    }
   }
 
   #flush(content: Content, sectors: readonly number[]): void {
+    if ([...this.#names].some(([path, named]) => named === content && this.failsNextSync?.test(path))) {
+      this.failsNextSync = undefined;
+      for (const at of sectors) if (content.dirty.delete(at)) content.dropped.add(at);
+      throw Object.assign(new Error("the sync has failed"), { code: "EIO" });
+    }
     if (content.durable.length < content.bytes.length) {
       content.durable = Buffer.concat([content.durable, Buffer.alloc(content.bytes.length - content.durable.length)]);
     }

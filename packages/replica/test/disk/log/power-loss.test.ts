@@ -9,6 +9,7 @@ import { openLog, record, recordsOf } from "./open-log.ts";
 type Act =
   | { readonly kind: "append"; readonly lengths: readonly number[] }
   | { readonly kind: "sync" }
+  | { readonly kind: "failed-sync" }
   | { readonly kind: "reclaim"; readonly back: number }
   | { readonly kind: "close" }
   | { readonly kind: "kill" }
@@ -22,6 +23,7 @@ const act: fc.Arbitrary<Act> = fc.oneof(
   { weight: 4, arbitrary: fc.record({ kind: fc.constant("sync") }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("reclaim"), back: fc.nat(30) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom("close", "kill") }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("failed-sync") }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("power-loss"), seed: fc.integer() }) },
 );
 
@@ -70,6 +72,12 @@ describe("the block log", () => {
               durable = await log.sync();
               expect(durable).toBe(model.length);
               break;
+            case "failed-sync":
+              files.failsNextSync = /\.log$/;
+              await log.sync().catch(() => undefined);
+              files.failsNextSync = undefined;
+              await again(files.afterKill());
+              break;
             case "reclaim":
               reclaimed = Math.max(reclaimed, Math.min(durable, model.length - step.back));
               log.forget(reclaimed);
@@ -88,6 +96,28 @@ describe("the block log", () => {
         }
       }),
       { numRuns: scaled({ small: 30, all: 100, long: 300 }) },
+    );
+  });
+
+  it.each([
+    { where: "one segment", lengths: [1500] },
+    { where: "two segments", lengths: [1500, 1500, 1500] },
+  ])("has no hole after a failed sync of $where, a restart and a power loss", async ({ lengths }) => {
+    const files = new MemoryFiles();
+    const failed = await openLog(files);
+    await failed.checkSpace();
+    const model = [100, ...lengths, 700].map((length, index) => record(index + 1, length));
+    failed.append(model.slice(0, 1));
+    await failed.sync();
+    failed.append(model.slice(1, -1));
+    files.failsNextSync = /01\.log$/;
+    await expect(failed.sync()).rejects.toMatchObject({ code: "storage-failed" });
+    const cache = files.afterKill();
+    const restarted = await openLog(cache);
+    restarted.append(model.slice(-1));
+    await restarted.sync();
+    expect(await recordsOf(await openLog(cache.afterPowerLoss({ sector: () => false, names: () => 0 })))).toEqual(
+      model,
     );
   });
 
