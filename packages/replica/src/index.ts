@@ -25,8 +25,9 @@ export {
 } from "./backup/s3/location.ts";
 export { type S3Object, S3Objects } from "./backup/s3/objects.ts";
 export { viaDraft } from "./base/draft.ts";
-export { StorageError, type StorageErrorCode } from "./base/storage-error.ts";
-export { syncPath } from "./base/sync-path.ts";
+export { writeNewFile } from "./base/new-file.ts";
+export { deviceError, REPEAT, StorageError, type StorageErrorCode } from "./base/storage-error.ts";
+export { syncPath, syncWithParents } from "./base/sync-path.ts";
 export type { Cipher } from "./crypto/cipher.ts";
 export { type EncryptionKeys, makeEncryptionKey, parseEncryptionKeys } from "./crypto/encryption-key.ts";
 export {

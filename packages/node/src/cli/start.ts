@@ -1,7 +1,9 @@
 // `quorate start`: runs one replica in the foreground.
+import { dirname, join } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
-import { readS3Credentials } from "@quorate/replica";
+import { readS3Credentials, syncWithParents } from "@quorate/replica";
 import { type EffectiveSetting, type LoadedConfig, loadConfig } from "../config/load-config.ts";
+import { INITIAL_STATE_FILE } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { configJsonSchema, flagOf, SETTINGS } from "../config/settings.ts";
 import { EXIT } from "./base/exit-code.ts";
@@ -81,10 +83,12 @@ export async function runConfigured(
   context: Context,
 ): Promise<void> {
   const reload = async () => {
-    const loaded = await load();
-    return { config: loaded.config, files: await readReplicaFiles(loaded) };
+    const current = await load();
+    return { config: current.config, files: await readReplicaFiles(current) };
   };
-  const { config, env } = await load();
+  const loaded = await load();
+  const { config, env } = loaded;
+  syncConfiguredFiles(loaded);
   // Otherwise the replica would run without backups.
   if (config.backup?.s3 !== undefined) await readS3Credentials(config.backup.s3);
   if (config.join !== undefined) {
@@ -95,6 +99,17 @@ export async function runConfigured(
   // Loaded here, because the other verbs do not need the modules of a replica.
   const { runReplica } = await import("./start/run-replica.ts");
   await runReplica({ ...first, rebuild, reload }, context);
+}
+
+/**
+ * Operators copy the folder of a member, and programs that copy do not sync. A loss of power could then leave a replica with
+ * acknowledged writes, but without its genesis or its key.
+ */
+function syncConfiguredFiles({ config, file, paths }: LoadedConfig): void {
+  const others = [join(dirname(config.genesis), INITIAL_STATE_FILE), join(config.data, "meta.json")];
+  syncWithParents(
+    [file, config.genesis, config.key, ...paths.values(), ...others].filter((path) => path !== undefined),
+  );
 }
 
 function printSettings(settings: readonly EffectiveSetting[]): string {

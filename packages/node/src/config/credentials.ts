@@ -1,11 +1,10 @@
 // The credentials of a cluster that is closed from its start: the token of the first administrator, an authority, and certificates.
 // The token and the key of the authority never enter the folder of a member.
 import { randomBytes } from "node:crypto";
-import { writeFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { type FirstUsers, toHex } from "@quorate/core";
-import { type KeyPair, makeKeyPair, writePrivateKey } from "@quorate/replica";
+import { type KeyPair, makeKeyPair, writeNewFile, writePrivateKey } from "@quorate/replica";
 import type { Certified } from "@quorate/replica/open";
 import { tokenHash } from "@quorate/server";
 
@@ -56,13 +55,13 @@ export async function makeCredentials({ admin, hosts }: SecureOptions, isByzanti
     users: [key ? keyAdministrator(admin, key) : [admin, "RESET", "TOKENHASH", tokenHash(token), "+@all"]],
     async write(directory) {
       if (key) await writePrivateKey(join(directory, ADMIN_KEY_FILE), key.privateKey);
-      else await writeFile(join(directory, TOKEN_FILE), `${token}\n`, { flag: "wx", mode: 0o600 });
+      else await writeNewFile(join(directory, TOKEN_FILE), `${token}\n`, "secret");
       await writeCertified(join(directory, AUTHORITY_FILES), authority);
     },
     async writeMember(folder, host) {
       const subject = { kind: "server", hosts: withLoopback([host, ...hosts]) } as const;
       await writeCertified(join(folder, SERVER_FILES), issueCertificate(authority, subject, CERTIFICATE_DAYS));
-      await writeFile(join(folder, `${AUTHORITY_FILES}.crt`), authority.cert, { flag: "wx" });
+      await writeNewFile(join(folder, `${AUTHORITY_FILES}.crt`), authority.cert);
     },
   };
 }
@@ -74,8 +73,8 @@ export const withLoopback = (hosts: readonly string[]): readonly string[] => [
 
 /** Writes `${path}.crt` and `${path}.key`. Overwrites nothing. */
 export async function writeCertified(path: string, { cert, key }: Certified): Promise<void> {
-  await writeFile(`${path}.key`, key, { flag: "wx", mode: 0o600 });
-  await writeFile(`${path}.crt`, cert, { flag: "wx" });
+  await writeNewFile(`${path}.key`, key, "secret");
+  await writeNewFile(`${path}.crt`, cert);
 }
 
 /** Whether a certificate can name this host. */

@@ -35,6 +35,8 @@ export interface EffectiveSetting {
 
 export interface LoadedConfig {
   readonly config: ReplicaConfig;
+  /** The absolute path of the configuration file, if there is one. */
+  readonly file: string | undefined;
   readonly settings: readonly EffectiveSetting[];
   /** The absolute paths of the settings that name a file or a folder, by key. */
   readonly paths: ReadonlyMap<string, string | undefined>;
@@ -110,6 +112,7 @@ export async function loadConfig(sources: ConfigSources): Promise<LoadedConfig> 
   const named = SETTINGS.filter(({ path }) => path === true);
   return {
     config,
+    file: file && resolve(directory, file),
     env,
     settings,
     paths: new Map(named.map((one) => [one.key, pathOf(one, sourced.get(one.key), base)])),

@@ -1,8 +1,9 @@
 // Creates the files of a new cluster. Nothing is overwritten. `genesis.json` at the top is written last, so a folder that
-// has it is complete.
+// has it is complete and durable.
 //
 // Replicas never create a data directory themselves: one that lost its disk would start a second history.
-import { appendFile, copyFile, mkdir, readdir, writeFile } from "node:fs/promises";
+import { createReadStream } from "node:fs";
+import { mkdir, readdir, rm } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import { type CommitteeOptions, createCommittee, type FaultBounds, type Genesis, genesisHash } from "@quorate/core";
@@ -10,9 +11,14 @@ import {
   createDataDirectory,
   createNodeCrypto,
   type Durability,
+  deviceError,
   type KeyPair,
   makeKeyPair,
+  REPEAT,
   secretOf,
+  syncPath,
+  syncWithParents,
+  writeNewFile,
   writePrivateKey,
 } from "@quorate/replica";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
@@ -21,6 +27,7 @@ import { AUTHORITY_FILES, makeCredentials, SERVER_FILES, type SecureOptions } fr
 import type { KeySource } from "./encryption-keys.ts";
 import { type BackupOfGenesis, newGenesis, printGenesis } from "./genesis-file.ts";
 import { ConfigProblems } from "./problem.ts";
+import { writeWholeFile } from "./whole-file.ts";
 
 export interface NewMember {
   readonly name: string;
@@ -72,6 +79,14 @@ export interface NewClusterOptions {
 
 /** Throws `ConfigProblems` if the directory is not empty. */
 export async function makeCluster(options: NewClusterOptions): Promise<Genesis> {
+  try {
+    return await writeCluster(options);
+  } catch (cause) {
+    throw deviceError(`create a cluster in ${options.directory}`, cause, REPEAT);
+  }
+}
+
+async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
   const { candidates = [], directory, members, fault, valueMib } = options;
   const keyed = [...members, ...candidates].map((member, at) => {
     return { ...member, key: makeKeyPair(), isMember: at < members.length };
@@ -102,10 +117,21 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
   const credentials = options.secure && (await makeCredentials(options.secure, options.fault.byzantine > 0));
   const users = credentials ? [...credentials.users, ...(options.users ?? [])] : options.users;
   const genesis = newGenesis({ ...committee, operators: options.operators, limits, services, users }, options.backup);
-  for (const member of keyed) await writeMember(member, genesis, options);
-  for (const { name, peer } of keyed) await credentials?.writeMember(join(directory, name), peer.host);
-  await credentials?.write(directory);
-  await writeFile(join(directory, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
+  syncWithParents([directory], REPEAT);
+  // If another command writes to the same directory, one of them fails here, and must not remove the files of the other.
+  await mkdir(join(directory, keyed[0]!.name), { mode: 0o700 });
+  try {
+    for (const member of keyed) await writeMember(member, genesis, options);
+    for (const { name, peer } of keyed) await credentials?.writeMember(join(directory, name), peer.host);
+    await credentials?.write(directory);
+    syncPath(directory);
+    await writeWholeFile(join(directory, GENESIS_FILE), printGenesis(genesis));
+  } catch (error) {
+    // A repetition needs an empty directory. If the device refuses this too, the repetition names the files that are left.
+    for (const name of await readdir(directory).catch(() => []))
+      await rm(join(directory, name), { recursive: true }).catch(() => undefined);
+    throw error;
+  }
   return genesis;
 }
 
@@ -121,17 +147,19 @@ async function writeMember(
   { backup, directory, encryption, members, durability, secure }: NewClusterOptions,
 ): Promise<void> {
   const folder = join(directory, member.name);
-  await mkdir(folder, { mode: 0o700 });
-  if (backup !== undefined) await copyFile(backup.path, join(folder, INITIAL_STATE_FILE));
+  const config = printConfigFile(member, { members, durability, genesis, secure });
+  const keys = encryption === undefined ? "" : `\nencryption:\n  ${encryption.kind}: ${quote(encryption.value)}\n`;
+  await mkdir(join(folder, "data"), { recursive: true, mode: 0o700 });
+  if (backup !== undefined) await writeNewFile(join(folder, INITIAL_STATE_FILE), bytesOf(backup.path), "secret");
   await writePrivateKey(join(folder, KEY_FILE), member.key.privateKey);
-  await writeFile(join(folder, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
-  await writeFile(join(folder, CONFIG_FILE), printConfigFile(member, { members, durability, genesis, secure }), {
-    flag: "wx",
-  });
-  if (encryption !== undefined)
-    await appendFile(join(folder, CONFIG_FILE), `\nencryption:\n  ${encryption.kind}: ${quote(encryption.value)}\n`);
+  await writeNewFile(join(folder, GENESIS_FILE), printGenesis(genesis));
+  await writeNewFile(join(folder, CONFIG_FILE), config + keys);
   if (member.isMember) await makeDataDirectory(join(folder, "data"), genesis);
-  else await mkdir(join(folder, "data"));
+}
+
+/** Opens the file at the first read. A stream would report an error of its opening before anything listens. */
+async function* bytesOf(path: string): AsyncGenerator<Uint8Array, void> {
+  yield* createReadStream(path);
 }
 
 export function makeDataDirectory(directory: string, genesis: Genesis): Promise<void> {

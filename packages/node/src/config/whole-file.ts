@@ -2,10 +2,12 @@
 import type { KeyObject } from "node:crypto";
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
-import { makeKeyPair, readPrivateKey, viaDraft, writePrivateKey } from "@quorate/replica";
+import { deviceError, makeKeyPair, REPEAT, readPrivateKey, viaDraft, writePrivateKey } from "@quorate/replica";
 
 export function writeWholeFile(path: string, text: string): Promise<void> {
-  return viaDraft(path, (draft) => writeFile(draft, text, { flush: true }));
+  return viaDraft(path, (draft) => writeFile(draft, text, { flush: true })).catch((cause: unknown) => {
+    throw deviceError(`write ${path}`, cause, REPEAT);
+  });
 }
 
 /** The key in the file; a new one if there is no such file. */

@@ -1,10 +1,11 @@
 // Reads bytes that come in chunks, in portions of any size.
 import { closeSync, openSync, readSync } from "node:fs";
+import { onDevice } from "../base/storage-error.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 
 export function* fileChunks(path: string): Generator<Buffer, void> {
-  const file = openSync(path, "r");
+  const file = onDevice(`open ${path}`, () => openSync(path, "r"), "try again");
   try {
     for (;;) {
       const chunk = Buffer.allocUnsafe(CHUNK_BYTES);

@@ -5,8 +5,9 @@
 
 import { createPrivateKey, createPublicKey, generateKeyPairSync, hkdfSync, type KeyObject } from "node:crypto";
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
-import { open } from "node:fs/promises";
 import { PUBLIC_KEY_BYTES } from "@quorate/core";
+import { writeNewFile } from "../base/new-file.ts";
+import { deviceError } from "../base/storage-error.ts";
 
 export type KeyErrorCode =
   | "key-missing"
@@ -62,22 +63,15 @@ export function checkPublicKey(raw: Uint8Array): void {
 /** Creates a file that only its owner can read, and syncs it to disk. */
 export async function writePrivateKey(path: string, privateKey: KeyObject): Promise<void> {
   const pem = privateKey.export({ format: "pem", type: "pkcs8" });
-  const file = await open(path, "wx", 0o600).catch((cause: unknown) => {
-    if ((cause as NodeJS.ErrnoException).code !== "EEXIST") throw cause;
+  await writeNewFile(path, pem, "secret").catch((error: Error) => {
+    const cause = error.cause as NodeJS.ErrnoException | undefined;
+    if (cause?.code !== "EEXIST") throw error;
     throw new KeyError(
       "key-exists",
       `${path} already exists; choose another name, because keys are never overwritten`,
       cause,
     );
   });
-  try {
-    // The umask may have removed the owner's permissions.
-    await file.chmod(0o600);
-    await file.writeFile(pem);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
 }
 
 export async function readPrivateKey(path: string): Promise<KeyObject> {
@@ -107,6 +101,9 @@ function openKeyFile(path: string): number {
   try {
     return openSync(path, "r");
   } catch (cause) {
+    // The advice to create a key would be harmful if the key exists.
+    if ((cause as NodeJS.ErrnoException).code !== "ENOENT")
+      throw deviceError(`open the private key ${path}`, cause, "try again");
     throw new KeyError("key-missing", `cannot open the private key ${path}; create keys with \`quorate init\``, cause);
   }
 }

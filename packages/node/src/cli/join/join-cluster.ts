@@ -5,7 +5,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { checkLevel, equalBytes, genesisHash } from "@quorate/core";
-import { createLogger, createNodeCrypto, joinWords } from "@quorate/replica";
+import { createLogger, createNodeCrypto, deviceError, joinWords, REPEAT, syncWithParents } from "@quorate/replica";
 import {
   describeCluster,
   fetchEnds,
@@ -61,6 +61,14 @@ const ASK_AGAIN_MS = 1_000;
 
 /** Resolves when the directory is that of a learner or member. */
 export async function joinCluster(request: JoinRequest, io: Io): Promise<void> {
+  try {
+    await runSteps(request, io);
+  } catch (cause) {
+    throw deviceError(`write the folder ${request.directory}`, cause, REPEAT);
+  }
+}
+
+async function runSteps(request: JoinRequest, io: Io): Promise<void> {
   const { directory, token } = request;
   const progress = await claimDirectory(directory, tokenKeyOf(token.seed));
   if (progress.isJoined) return;
@@ -89,6 +97,7 @@ export async function joinCluster(request: JoinRequest, io: Io): Promise<void> {
 /** With the key of an earlier member of the same name, the replica would run as that member. */
 async function claimDirectory(directory: string, invitation: string): Promise<Progress> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
+  syncWithParents([directory], REPEAT);
   const found = readProgress(directory);
   if (found?.invitation === invitation) return found;
   const isUnused = found !== undefined && found.address === undefined;
