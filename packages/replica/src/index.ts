@@ -26,7 +26,7 @@ export {
 export { type S3Object, S3Objects } from "./backup/s3/objects.ts";
 export { viaDraft } from "./base/draft.ts";
 export { writeNewFile } from "./base/new-file.ts";
-export { deviceError, REPEAT, StorageError, type StorageErrorCode } from "./base/storage-error.ts";
+export { deviceError, isErrorOfPath, REPEAT, StorageError, type StorageErrorCode } from "./base/storage-error.ts";
 export { syncPath, syncWithParents } from "./base/sync-path.ts";
 export type { Cipher } from "./crypto/cipher.ts";
 export { type EncryptionKeys, makeEncryptionKey, parseEncryptionKeys } from "./crypto/encryption-key.ts";
@@ -44,7 +44,7 @@ export { createNodeCrypto } from "./crypto/node-crypto.ts";
 export { createDataDirectory, type Durability, statePaths } from "./disk/log/data-directory.ts";
 export { readCipher } from "./disk/log/directory-keys.ts";
 export { type KillableFiles, killableFiles } from "./disk/log/killable-files.ts";
-export { nodeFiles } from "./disk/log/node-files.ts";
+export { makeFolders, nodeFiles } from "./disk/log/node-files.ts";
 export { SUPERSEDED_FILE, successorOf } from "./disk/log/superseded.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
 export type { NextKey } from "./members/key-ring.ts";

@@ -2,7 +2,7 @@
 import { exec } from "node:child_process";
 import { readFile, stat } from "node:fs/promises";
 import { promisify } from "node:util";
-import { type EncryptionKeys, parseEncryptionKeys, StorageError } from "@quorate/replica";
+import { deviceError, type EncryptionKeys, isErrorOfPath, parseEncryptionKeys, StorageError } from "@quorate/replica";
 
 export const KEY_SOURCES = ["file", "variable", "command"] as const;
 
@@ -32,6 +32,7 @@ export async function readEncryptionKeys({ kind, value }: KeySource, env: Variab
 
 async function readKeyFile(path: string): Promise<string> {
   const unreadable = (cause: unknown): never => {
+    if (!isErrorOfPath(cause)) throw deviceError(`read ${path}`, cause, "try again");
     throw new StorageError("configuration", `cannot read the encryption key (${String(cause)}); check the path`, cause);
   };
   const { mode, size } = await stat(path).catch(unreadable);

@@ -2,7 +2,7 @@
 // setting. All problems are reported together, and unknown keys and variables are refused.
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { type Durability, parseS3Url } from "@quorate/replica";
+import { type Durability, deviceError, isErrorOfPath, parseS3Url } from "@quorate/replica";
 import type { Address, Setting } from "@quorate/server";
 import { isMap, isNode, LineCounter, parseDocument } from "yaml";
 import type { z } from "zod";
@@ -123,6 +123,7 @@ async function readText(path: string, name: string): Promise<string> {
   try {
     return await readFile(path, "utf8");
   } catch (error) {
+    if (!isErrorOfPath(error)) throw deviceError(`read ${path}`, error, "try again");
     const what = (error as NodeJS.ErrnoException).code === "ENOENT" ? "no such file" : String(error);
     throw new ConfigProblems([
       {

@@ -13,6 +13,7 @@ import {
   type Durability,
   deviceError,
   type KeyPair,
+  makeFolders,
   makeKeyPair,
   REPEAT,
   secretOf,
@@ -97,7 +98,7 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
     fault,
   };
   createCommittee(committee);
-  await mkdir(directory, { recursive: true });
+  await makeFolders(directory, 0o777);
   const found = await readdir(directory);
   if (found.length > 0) {
     const what = `the directory contains ${found.slice(0, 3).join(", ")}${found.length > 3 ? " and more" : ""}; name a new one with --dir`;
@@ -149,7 +150,7 @@ async function writeMember(
   const folder = join(directory, member.name);
   const config = printConfigFile(member, { members, durability, genesis, secure });
   const keys = encryption === undefined ? "" : `\nencryption:\n  ${encryption.kind}: ${quote(encryption.value)}\n`;
-  await mkdir(join(folder, "data"), { recursive: true, mode: 0o700 });
+  await makeFolders(join(folder, "data"), 0o700);
   if (backup !== undefined) await writeNewFile(join(folder, INITIAL_STATE_FILE), bytesOf(backup.path), "secret");
   await writePrivateKey(join(folder, KEY_FILE), member.key.privateKey);
   await writeNewFile(join(folder, GENESIS_FILE), printGenesis(genesis));

@@ -2,7 +2,15 @@
 import type { KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { equalBytes, type Genesis } from "@quorate/core";
-import { type EncryptionKeys, KeyError, publicKeyOf, readPrivateKey, StorageError } from "@quorate/replica";
+import {
+  deviceError,
+  type EncryptionKeys,
+  isErrorOfPath,
+  KeyError,
+  publicKeyOf,
+  readPrivateKey,
+  StorageError,
+} from "@quorate/replica";
 import { authorityProblem, certificateProblem, type ServerTls } from "@quorate/server";
 import { readEncryptionKeys } from "./encryption-keys.ts";
 import { readGenesis } from "./genesis-file.ts";
@@ -27,6 +35,7 @@ export async function readReplicaFiles({ config, env, settings }: LoadedConfig):
     try {
       return await readFile(path, "utf8");
     } catch (error) {
+      if (!isErrorOfPath(error)) throw deviceError(`read ${path}`, error, "try again");
       const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
       problem(key, `${path} ${isMissing ? "does not exist" : `cannot be read (${String(error)})`}; ${remedy(key)}`);
       return undefined;
@@ -59,7 +68,7 @@ export async function readReplicaFiles({ config, env, settings }: LoadedConfig):
   const encryptionKeys =
     source &&
     (await readEncryptionKeys(source, env).catch((error: unknown) => {
-      if (!(error instanceof StorageError)) throw error;
+      if (!(error instanceof StorageError) || error.code === "storage-failed") throw error;
       problem(`encryption.${source.kind}`, error.message);
       return undefined;
     }));

@@ -142,9 +142,9 @@ export class Trial {
     if (status === 0) return;
     const failed = calls.find(({ result }) => result !== "ok");
     expect(failed, `an exit with ${status} without a failed call:\n${stderr}`).toBeDefined();
-    // A configuration that cannot be read has the code 7.
-    expect([1, 7], stderr).toContain(status);
-    const message = /^quorate: (.*(?:\n {2}.*)*)/m.exec(stderr)?.[1] ?? stderr;
+    // Service managers do not restart a replica after the codes of a wrong configuration or of corruption.
+    expect(status, stderr).toBe(1);
+    const message = /^quorate: (.*)/m.exec(stderr)?.[1] ?? stderr;
     expect(message, "the path").toContain(this.disk.root);
     // After a failed write of its header, LMDB may refuse a read before it reports the error of the write.
     expect(message, "the error").toMatch(new RegExp(`${failed!.result}|MDB_PANIC`));

@@ -65,6 +65,11 @@ export function deviceError(what: string, cause: unknown, next: string = RESTART
   return new StorageError("storage-failed", `${what}: ${error}; ${remedy}, then ${next}`, cause);
 }
 
+/** Whether a file cannot be read because of its path or its permissions. Unlike other errors, this needs another configuration. */
+export function isErrorOfPath(cause: unknown): boolean {
+  return /^(ENOENT|ENOTDIR|EISDIR|ELOOP|ENAMETOOLONG|EACCES|EPERM)$/.test(systemErrorName(cause) ?? "");
+}
+
 /** Runs calls of the file system, and converts their errors as `deviceError` does. */
 export function onDevice<Result>(what: string, run: () => Result, next?: string): Result {
   try {

@@ -7,7 +7,7 @@ import { createPrivateKey, createPublicKey, generateKeyPairSync, hkdfSync, type 
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { PUBLIC_KEY_BYTES } from "@quorate/core";
 import { writeNewFile } from "../base/new-file.ts";
-import { deviceError } from "../base/storage-error.ts";
+import { deviceError, isErrorOfPath } from "../base/storage-error.ts";
 
 export type KeyErrorCode =
   | "key-missing"
@@ -102,8 +102,7 @@ function openKeyFile(path: string): number {
     return openSync(path, "r");
   } catch (cause) {
     // The advice to create a key would be harmful if the key exists.
-    if ((cause as NodeJS.ErrnoException).code !== "ENOENT")
-      throw deviceError(`open the private key ${path}`, cause, "try again");
+    if (!isErrorOfPath(cause)) throw deviceError(`open the private key ${path}`, cause, "try again");
     throw new KeyError("key-missing", `cannot open the private key ${path}; create keys with \`quorate init\``, cause);
   }
 }

@@ -1,11 +1,18 @@
 // The steps of `quorate join` before the replica runs. Each step can be repeated after a crash.
 import type { KeyObject } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { checkLevel, equalBytes, genesisHash } from "@quorate/core";
-import { createLogger, createNodeCrypto, deviceError, joinWords, REPEAT, syncWithParents } from "@quorate/replica";
+import {
+  createLogger,
+  createNodeCrypto,
+  deviceError,
+  joinWords,
+  makeFolders,
+  REPEAT,
+  syncWithParents,
+} from "@quorate/replica";
 import {
   describeCluster,
   fetchEnds,
@@ -96,7 +103,7 @@ async function runSteps(request: JoinRequest, io: Io): Promise<void> {
 
 /** With the key of an earlier member of the same name, the replica would run as that member. */
 async function claimDirectory(directory: string, invitation: string): Promise<Progress> {
-  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await makeFolders(directory, 0o700);
   syncWithParents([directory], REPEAT);
   const found = readProgress(directory);
   if (found?.invitation === invitation) return found;

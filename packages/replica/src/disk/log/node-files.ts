@@ -1,7 +1,8 @@
 // Files of the operating system. Log writes are synchronous, because copying some kilobytes to the page cache is
 // faster than a switch to another thread.
 import { close, fdatasync, fdatasyncSync, fstatSync, fsync, open, read, statfsSync, write, writeSync } from "node:fs";
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { mkdir, readdir, rename, rm, stat } from "node:fs/promises";
+import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { lockDirectory } from "./directory-lock.ts";
 import type { Files, OpenFile } from "./files.ts";
@@ -60,6 +61,20 @@ class NodeFile implements OpenFile {
   }
 }
 
+/** Returns the topmost folder that it has created. The recursive `mkdir` of Node.js reports errors such as EIO and EROFS as ENOENT. */
+export async function makeFolders(path: string, mode: number): Promise<string | undefined> {
+  const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT" || dirname(path) === path) throw error;
+  });
+  if (found?.isDirectory() === true) return undefined;
+  const above = await makeFolders(dirname(path), mode);
+  await mkdir(path, { mode }).catch(async (error: NodeJS.ErrnoException) => {
+    // Another process may have created the folder meanwhile.
+    if (error.code !== "EEXIST" || !(await stat(path)).isDirectory()) throw error;
+  });
+  return above ?? path;
+}
+
 export const nodeFiles: Files = {
   async create(path) {
     return new NodeFile(await openPath(path, "w+", 0o600));
@@ -75,9 +90,7 @@ export const nodeFiles: Files = {
       throw error;
     }
   },
-  makeDirectory(path) {
-    return mkdir(path, { recursive: true, mode: 0o700 });
-  },
+  makeDirectory: (path) => makeFolders(path, 0o700),
   rename,
   async remove(path) {
     await rm(path, { recursive: true, force: true });

@@ -25,6 +25,7 @@ import { CorruptState, deviceError, StorageError, stateError } from "../../base/
 import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
 import { createNodeCrypto, keyStream, verifySignature } from "../../crypto/node-crypto.ts";
 import type { DataDirectory } from "../log/data-directory.ts";
+import { makeFolders } from "../log/node-files.ts";
 import { encryptState } from "./encrypt-state.ts";
 import { compactState, LmdbStore } from "./lmdb-store.ts";
 import type { StateTrial } from "./state-trial.ts";
@@ -65,6 +66,8 @@ export async function openState(
   const { cluster, modules, genesis } = options;
   let store: LmdbStore | undefined;
   try {
+    // LMDB would create the folder too, but hides the reason of a failure.
+    await makeFolders(data.statePath, 0o700);
     const { damage, isSuspect } = await trial.begin();
     if (damage !== undefined) throw new CorruptState(damage);
     // If the file is corrupt, the next steps find that.
