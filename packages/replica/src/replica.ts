@@ -72,6 +72,7 @@ import { FirstLinks } from "./members/first-links.ts";
 import { KeyRing, type NextKey } from "./members/key-ring.ts";
 import { checkName, firstPlace, type Place } from "./members/place.ts";
 import { CandidateReports } from "./ports/candidate-reports.ts";
+import { type Distrust, distrustAfter } from "./ports/distrust.ts";
 import { execute } from "./ports/forwarding.ts";
 import { type Instance, openInstance } from "./ports/instance.ts";
 import type { InstanceOptions } from "./ports/instance-options.ts";
@@ -214,8 +215,8 @@ class OpenReplica implements OpenedReplica {
   #isStarted = false;
   /** The instance whose state the cluster has confirmed. */
   #confirmed: Instance | undefined;
-  /** The instance began without its log. */
-  #hasLostLog = false;
+  /** The instance began without its log, or without its newest state. */
+  #hasLostData = false;
   /** The commit at which the instance was ready for the first time. */
   #readyIndex: CommitIndex | undefined;
   #advisedAt: Millis = Number.NEGATIVE_INFINITY;
@@ -420,11 +421,11 @@ class OpenReplica implements OpenedReplica {
     }
   }
 
-  /** A replica that lost its disk passes through old states, from before the first user or with revoked secrets. */
+  /** A replica that lost its disk or its state passes through old states, from before the first user or with revoked secrets. */
   get #knowsUsers(): boolean {
     const instance = this.#instance;
     if (instance === undefined || instance.machine.awaitsFirstUsers) return false;
-    return instance === this.#confirmed || (instance.machine.index > 0 && !this.#hasLostLog);
+    return instance === this.#confirmed || (instance.machine.index > 0 && !this.#hasLostData);
   }
 
   /** Repeats a linearizable read until the users are known. */
@@ -664,7 +665,7 @@ class OpenReplica implements OpenedReplica {
   }
 
   /** Opens an instance, and ends it if the replica was closed in the meantime. */
-  async #startInstance(distrust: string | undefined): Promise<void> {
+  async #startInstance(distrust: Distrust | undefined): Promise<void> {
     if (this.#closing !== undefined) return;
     const instance = await openInstance(this.#instanceOptions(distrust));
     instance.machine.observeScripts((words, author) => {
@@ -673,8 +674,12 @@ class OpenReplica implements OpenedReplica {
     if (this.#closing !== undefined) return await this.#discard(instance);
     this.#instance = instance;
     this.commands = instance.machine.commands;
-    const { start } = instance.data;
-    this.#hasLostLog = start.kind === "amnesia" || instance.consensus.status().recovering.includes(this.name);
+    const { hasLostState, start } = instance.data;
+    this.#hasLostData =
+      start.kind === "amnesia" ||
+      hasLostState ||
+      instance.consensus.isStateRefused ||
+      instance.consensus.status().recovering.includes(this.name);
     this.#readyIndex = undefined;
     this.#confirmState(instance);
   }
@@ -684,7 +689,7 @@ class OpenReplica implements OpenedReplica {
     await instance.end().catch((cause: unknown) => this.#log.warn({ cause }, "cannot close the failed instance"));
   }
 
-  #instanceOptions(distrust: string | undefined): InstanceOptions {
+  #instanceOptions(distrust: Distrust | undefined): InstanceOptions {
     const { bootId, createTransport, directory, durability = "fsync", files, genesis, observer } = this.#options;
     return {
       genesis,
@@ -696,7 +701,7 @@ class OpenReplica implements OpenedReplica {
       encryptionKeys: this.#encryption?.keys,
       initialState: this.#options.initialState,
       durability,
-      rebuild: this.#options.rebuild === true || distrust !== undefined,
+      rebuild: this.#options.rebuild === true,
       distrust,
       skip: this.#options.skip,
       snapshotBytesPerSecond: this.#options.snapshotBytesPerSecond,
@@ -741,7 +746,7 @@ class OpenReplica implements OpenedReplica {
     if (!isCorruption || failed === undefined || this.#closing !== undefined) this.#stopAfter(failure);
     else {
       this.#instance = undefined;
-      this.#beginning = this.#discard(failed).then(() => this.#startInstance(failure.message));
+      this.#beginning = this.#discard(failed).then(() => this.#startInstance(distrustAfter(failure)));
       this.#beginning.catch((cause: unknown) => this.#stopAfter(cause));
     }
   }

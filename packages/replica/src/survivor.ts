@@ -50,7 +50,7 @@ export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> 
   for (const { kind, path } of states) {
     // The log of a restored cluster follows the backup, not the empty state.
     if (kind === "unusable" || (kind === "empty" && genesis.initialState !== undefined)) continue;
-    const incarnation = Number(basename(path).replace("state-", ""));
+    const incarnation = Number(basename(path).split("-").at(-1));
     const state = await openStopped(path, options);
     let loser: OpenedState | undefined = state;
     try {

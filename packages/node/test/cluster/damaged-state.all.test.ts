@@ -1,5 +1,5 @@
 // Replicas whose state is damaged or empty: their replies, and the states that stay on their disks.
-import { cpSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { genesisHash } from "@quorate/core";
 import {
@@ -12,10 +12,12 @@ import {
   verifyStates,
 } from "@quorate/replica";
 import { removeSuperseded } from "@quorate/replica/internals";
+import { openSurvivor } from "@quorate/replica/open";
 import { SILENT } from "@quorate/server";
 import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/run/local-cluster.ts";
+import { allModules } from "../../src/services/services.ts";
 import { read, replyValue, write } from "../power/requests.ts";
 
 async function startCluster(options: LocalClusterOptions = {}): Promise<{ cluster: LocalCluster; errors: string[] }> {
@@ -28,6 +30,9 @@ async function startCluster(options: LocalClusterOptions = {}): Promise<{ cluste
   onTestFinished(() => cluster.close());
   return { cluster, errors };
 }
+
+const STATE_REBUILT = "the replica keeps its log, and rebuilds the state";
+const SHORT_LOG = { gcDepth: 24, weakDepth: 12, checkpointCommits: 32 };
 
 const stateFile = (cluster: LocalCluster, member: number): string =>
   join(cluster.directoryOf(member), "state-1", "data.mdb");
@@ -46,7 +51,7 @@ async function enlarge(cluster: LocalCluster): Promise<void> {
 }
 
 it("a replica with a flipped bit in a key of a large state gives no wrong reply, and rebuilds the state", async () => {
-  const { cluster } = await startCluster();
+  const { cluster, errors } = await startCluster();
   await enlarge(cluster);
   await write(cluster.replica(2), "SET balance:ann 100");
   await cluster.stop(2);
@@ -56,13 +61,14 @@ it("a replica with a flipped bit in a key of a large state gives no wrong reply,
   await waitUntil(async () => {
     const outcomes = [replica.readStale([Buffer.from("GET"), Buffer.from("balance:ann")])];
     // A stale read of the new state may be behind.
-    if (replica.status().replica.incarnation !== 1) outcomes.pop();
+    if (errors.join().includes(STATE_REBUILT)) outcomes.pop();
     outcomes.push(await read(replica, "GET balance:ann"));
     for (const outcome of outcomes) if (outcome.kind === "reply") replies.add(replyValue(outcome));
     return replies.has("100");
   });
   expect([...replies]).toEqual(["100"]);
-  expect(replica.status().replica.incarnation).toBe(2);
+  expect(errors.join()).toContain(STATE_REBUILT);
+  expect(replica.status().replica.incarnation).toBe(1);
 });
 
 it("a replica rebuilds its state when a commit of its log reads a corrupt record during the start", async () => {
@@ -92,10 +98,102 @@ it("a replica with a truncated state file names the file, and rebuilds the state
   const file = stateFile(cluster, 2);
   truncateSync(file, 4096 * Math.floor(statSync(file).size / 8192));
   const replica = await cluster.start(2);
-  expect(replica.status().replica.incarnation).toBe(2);
+  expect(replica.status().replica.incarnation).toBe(1);
   expect(errors.join()).toContain(`${file} is truncated`);
   await cluster.ready();
   expect(replyValue(await read(replica, "STRLEN a"))).toBe(100_000);
+});
+
+/** Writes until each member has deleted the start of its log. Only a snapshot can then replace a state. */
+async function shortenLogs(cluster: LocalCluster): Promise<void> {
+  const hasStart = (member: number): boolean =>
+    existsSync(join(cluster.directoryOf(member), "log-1", "0000000001.log"));
+  while (cluster.replicas.some((_, member) => hasStart(member)))
+    await write(cluster.replica(0), `SET bulk ${"b".repeat(200_000)}`);
+}
+
+const isSetAside = (cluster: LocalCluster, member: number): boolean =>
+  existsSync(join(cluster.directoryOf(member), "corrupt-state-1"));
+
+it.each([
+  { log: "their complete logs", isShort: false },
+  { log: "a snapshot", isShort: true },
+])(
+  "two of three members with a flipped bit in their states keep their logs, and recover from $log",
+  async ({ isShort }) => {
+    const { cluster } = await startCluster({ limits: SHORT_LOG });
+    await write(cluster.replica(0), "SET name corrupt-me");
+    if (isShort) await shortenLogs(cluster);
+    expect(replyValue(await write(cluster.replica(1), "SET last 1"))).toBe("OK");
+    for (const member of [1, 2, 0]) await cluster.stop(member);
+    for (const member of [1, 2]) flip(stateFile(cluster, member), "corrupt-me");
+    await Promise.all([1, 2].map((member) => cluster.start(member)));
+    expect([1, 2].map((member) => isSetAside(cluster, member))).toEqual([true, true]);
+    await cluster.start(0);
+    await cluster.ready();
+    for (const member of [0, 1, 2]) {
+      const replica = cluster.replica(member);
+      expect(replyValue(await read(replica, "MGET name last"))).toEqual(["corrupt-me", "1"]);
+      expect(replica.status().replica.incarnation).toBe(1);
+    }
+    // The two members are a quorum again.
+    await cluster.stop(0);
+    await waitUntil(async () => replyValue(await write(cluster.replica(1), "SET later 1")) === "OK");
+    await waitUntil(() => !isSetAside(cluster, 1) && !isSetAside(cluster, 2));
+  },
+);
+
+it("a replica whose state is older than its log reaches does not use the users of that state, and fetches a snapshot", async () => {
+  const { cluster } = await startCluster({ limits: SHORT_LOG });
+  await write(cluster.replica(2), "SET name old");
+  await cluster.stop(2);
+  const old = join(temporaryDirectory("state"), "data.mdb");
+  cpSync(stateFile(cluster, 2), old);
+  await cluster.start(2);
+  await write(cluster.replica(0), "SET name new");
+  await shortenLogs(cluster);
+  for (const member of [2, 1, 0]) await cluster.stop(member);
+  cpSync(old, stateFile(cluster, 2));
+  const replica = await cluster.start(2);
+  expect(replica.appliedIndex).toBeGreaterThan(0);
+  expect(replica.usersRevision).toBeUndefined();
+  await cluster.start(0);
+  await waitUntil(() => replica.ready().ready);
+  expect(replica.usersRevision).toBeDefined();
+  expect(replyValue(await read(replica, "GET name"))).toBe("new");
+  expect(replica.status().replica.incarnation).toBe(1);
+});
+
+it("a replica that waits for a snapshot offers no data to a recovery, and names its corrupt state", async () => {
+  const { cluster } = await startCluster({ limits: SHORT_LOG });
+  await write(cluster.replica(0), "SET name corrupt-me");
+  await shortenLogs(cluster);
+  for (const member of [2, 1, 0]) await cluster.stop(member);
+  flip(stateFile(cluster, 2), "corrupt-me");
+  await cluster.start(2);
+  await cluster.stop(2);
+  const { genesis } = cluster;
+  const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
+  const opening = openSurvivor({
+    directory: cluster.directoryOf(2),
+    genesis,
+    genesisHash: hash,
+    modules: await allModules(genesis, {}),
+  });
+  await expect(opening).rejects.toMatchObject({
+    code: "corruption",
+    message: expect.stringContaining("no usable data"),
+  });
+});
+
+it("a member alone rebuilds a corrupt state from its complete log", async () => {
+  const { cluster } = await startCluster({ replicas: 1 });
+  await write(cluster.replica(0), "SET name corrupt-me");
+  await cluster.stop(0);
+  flip(stateFile(cluster, 0), "corrupt-me");
+  const replica = await cluster.start(0);
+  await cluster.ready();
+  expect(replyValue(await read(replica, "GET name"))).toBe("corrupt-me");
 });
 
 it("a backup without data is refused", async () => {

@@ -2,12 +2,12 @@
 // the bit does not matter. No read ever returns another value than was written.
 import { closeSync, openSync, readdirSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import type { Outcome } from "@quorate/server";
+import { type Outcome, SILENT } from "@quorate/server";
 import { createRng, type Rng } from "@quorate/sim";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { stateOf } from "../../../replica/test/disk/state/state-copies.ts";
-import { createLocalCluster, type LocalCluster } from "../../src/run/local-cluster.ts";
+import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/run/local-cluster.ts";
 import { read, replyValue, within, wordsOf, write } from "./requests.ts";
 
 const READY_MS = 30_000;
@@ -15,12 +15,12 @@ const FLIPS = 40;
 
 const isServing = (cluster: LocalCluster, index: number): boolean => cluster.replicas[index]?.ready().ready === true;
 
-async function filled(): Promise<{
+async function filled(options: LocalClusterOptions = {}): Promise<{
   readonly cluster: LocalCluster;
   fill(): Promise<void>;
   compare(index: number): Promise<void>;
 }> {
-  const cluster = await createLocalCluster();
+  const cluster = await createLocalCluster(options);
   onTestFinished(() => cluster.close());
   const values = new Map<string, string>();
   let step = 0;
@@ -112,8 +112,10 @@ it("a running member detects a bit flipped in its log, and rebuilds", async () =
   }
 });
 
-it("a running member detects a bit flipped in its state, never serves it, and rebuilds", async () => {
-  const { cluster, fill } = await filled();
+it("a running member detects a bit flipped in its state, never serves it, and rebuilds only the state", async () => {
+  let rebuilds = 0;
+  const error = (_: object, message: string): void => void (rebuilds += Number(message.endsWith("rebuilds the state")));
+  const { cluster, fill } = await filled({ log: { ...SILENT, error } });
   await fill();
   const replica = cluster.replica(1);
   const marked = "unmistakable".repeat(8);
@@ -128,15 +130,16 @@ it("a running member detects a bit flipped in its state, never serves it, and re
       count += 1;
     }
     expect(count).toBeGreaterThan(0);
-    const { incarnation } = replica.status().replica;
+    const before = rebuilds;
     // Keys in use are in memory. The scrub reads the disk.
     const answers: Outcome[] = [];
     if (way === "read") answers.push(await read(replica, "GET marked"));
     if (way === "stale") answers.push(replica.readStale(wordsOf("GET marked")));
     for (const answer of answers) if (answer.kind !== "refused") expect(replyValue(answer)).toBe(marked);
     if (way === "write") expect(replyValue(await write(cluster.replica(0), "APPEND marked !"))).toBe(marked.length + 1);
-    await waitUntil(() => replica.status().replica.incarnation > incarnation);
+    await waitUntil(() => rebuilds > before);
     await waitUntil(() => replica.ready().ready);
+    expect(replica.status().replica.incarnation).toBe(1);
     expect(replyValue(await read(replica, "GET marked"))).toBe(way === "write" ? `${marked}!` : marked);
   }
 });

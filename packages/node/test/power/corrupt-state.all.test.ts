@@ -95,7 +95,7 @@ it("a bit flipped anywhere in a state is detected, harmless, or crashes the read
   expect(Object.values(counts).reduce((sum, count) => sum + count)).toBe(FLIPS);
 });
 
-it("a state that crashes the replica is rebuilt from the others by the next start", async () => {
+it("a state that crashes the replica is rebuilt by the next start", async () => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-rot-"));
   const { cluster, values } = await filled(directory);
   await cluster.stop(2);
@@ -104,7 +104,8 @@ it("a state that crashes the replica is rebuilt from the others by the next star
   // The file that a crashed start leaves. Starting without it would crash this test.
   writeFileSync(`${state}.opening`, "");
   const back = await cluster.start(2);
-  expect(back.status()).toMatchObject({ mode: "recovering", replica: { incarnation: 2 } });
+  expect(readdirSync(cluster.directoryOf(2))).toContain("corrupt-state-1");
+  expect(back.status().replica.incarnation).toBe(1);
   expect(await within(30_000, () => back.ready().ready)).toBe(true);
   const keys = Object.keys(values);
   expect(replyValue(await read(back, `MGET ${keys.join(" ")}`))).toEqual(keys.map((key) => values[key]));
@@ -117,7 +118,7 @@ it("a replica that was killed during its start keeps its state", async () => {
   await cluster.stop(2);
   writeFileSync(`${stateOf(cluster.directoryOf(2))!}.opening`, "");
   const back = await cluster.start(2);
-  expect(back.status()).toMatchObject({ replica: { incarnation: 1 } });
+  expect(readdirSync(cluster.directoryOf(2))).not.toContain("corrupt-state-1");
   expect(back.appliedIndex).toBeGreaterThan(0);
 });
 

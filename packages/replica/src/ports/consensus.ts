@@ -304,6 +304,11 @@ export class Consensus {
     return this.#supervisor.aheadMs;
   }
 
+  /** The engine does not use the present state, for example because the log does not reach back to it. */
+  get isStateRefused(): boolean {
+    return this.#supervisor.isStateSuspect && !this.#supervisor.isTooWeak;
+  }
+
   get lastReadMs(): number {
     return this.#reads.lastMs;
   }

@@ -12,6 +12,7 @@ import type { Place } from "../members/place.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
 import type { StartStep } from "../telemetry/start-steps.ts";
 import type { Transport } from "../transport/transport.ts";
+import type { Distrust } from "./distrust.ts";
 
 export interface InstanceOptions extends StateOptions {
   /** The configured name of this replica. */
@@ -21,8 +22,8 @@ export interface InstanceOptions extends StateOptions {
   readonly durability: Durability;
   /** If the log is corrupt, recover from the other members instead of throwing. */
   readonly rebuild: boolean;
-  /** Why the data in the directory must not be used, if so. */
-  readonly distrust: string | undefined;
+  /** The data in the directory that must not be used, if any. */
+  readonly distrust: Distrust | undefined;
   readonly snapshotBytesPerSecond: number | undefined;
   readonly byzantineMin: number | undefined;
   /** Called when no other process can use the directory any more, and before anything is read. */

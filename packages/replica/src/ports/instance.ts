@@ -1,8 +1,9 @@
 // One run of a replica on the data of its directory. If the data are corrupt, the replica ends the instance and opens the
 // next one, which recovers from the other members.
 //
-// Nothing is sent before the data are checked. If the state is corrupt, or the log does not reach back to it, the instance
-// starts as after a lost disk.
+// Nothing is sent before the data are checked. If the state is corrupt, the instance starts with its log and an empty state. It then
+// applies the log again, or fetches a snapshot if the log does not reach back so far. If the log is corrupt, or the state has
+// diverged, the instance starts as after a lost disk: such a log cannot be trusted.
 
 import { CorruptState, deviceError, StorageError } from "../base/storage-error.ts";
 import { type DataDirectory, openDataDirectory, statePaths } from "../disk/log/data-directory.ts";
@@ -12,6 +13,7 @@ import { Scrubber } from "../disk/state/scrubber.ts";
 import { StateTrial } from "../disk/state/state-trial.ts";
 import { removeSuperseded } from "../disk/state/stopped-states.ts";
 import { Consensus } from "./consensus.ts";
+import { distrustAfter, UnusableData } from "./distrust.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 import { prepareConsensus } from "./prepare.ts";
 
@@ -25,16 +27,25 @@ export interface Instance extends OpenedState {
 }
 
 export async function openInstance(options: InstanceOptions): Promise<Instance> {
+  const { distrust, log } = options;
+  if (distrust?.part === "state")
+    log.error({ why: distrust.why }, "the state cannot be used; the replica keeps its log, and rebuilds the state");
+  else if (distrust !== undefined)
+    log.error({ why: distrust.why }, "the data cannot be used; the replica rebuilds them from the other members");
   try {
-    return await open(options, options.distrust);
+    return await open(options);
   } catch (error) {
-    if (!(error instanceof CorruptState)) throw error;
-    options.log.error({ why: error.message }, "the state cannot be used; it is rebuilt from the other members");
-    return await open(options, error.message);
+    const next = error instanceof UnusableData ? error.distrust : error instanceof CorruptState && distrustAfter(error);
+    if (next === false) throw error;
+    // New data that are corrupt at once show a broken disk.
+    if (distrust?.part === "all" || distrust?.part === next.part)
+      throw new StorageError("corruption", `${next.why}; check the device`, error);
+    return await openInstance({ ...options, distrust: next });
   }
 }
 
-async function open(options: InstanceOptions, distrust: string | undefined): Promise<Instance> {
+async function open(options: InstanceOptions): Promise<Instance> {
+  const { distrust } = options;
   const { bootId, directory, durability, files, genesis, genesisHash, log, onLocked, onPressure, rebuild } = options;
   const data = await openDataDirectory({
     directory,
@@ -45,7 +56,8 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
     rebuild,
     onLocked,
     onPressure,
-    ...(distrust === undefined ? {} : { distrust }),
+    isStateCorrupt: distrust?.part === "state",
+    ...(distrust?.part === "all" ? { distrust: distrust.why } : {}),
     ...(files === undefined ? {} : { files }),
     ...(bootId === undefined ? {} : { bootId }),
   });
@@ -81,7 +93,7 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
     consensus = new Consensus({ ...consensusOptions, onFailure });
     await consensus.start(start);
     options.onStep("replay");
-    if (corruption !== undefined) throw new CorruptState(corruption.message);
+    if (corruption !== undefined) throw new UnusableData(distrustAfter(corruption));
     isOpen = true;
     return new OpenInstance(data, trial, state, consensus);
   } catch (error) {

@@ -10,16 +10,16 @@ import {
   type Rules,
   type SupervisorStart,
 } from "@quorate/engine";
-import { CorruptState } from "../base/storage-error.ts";
 import { type DataDirectory, DEFAULT_LOG_TUNING } from "../disk/log/data-directory.ts";
 import { keepLevel } from "../disk/log/level-file.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
 import type { OpenedState } from "../disk/state/open-state.ts";
 import type { ConsensusOptions } from "./consensus.ts";
+import { UnusableData } from "./distrust.ts";
 import { DivergenceError, describeDivergence } from "./divergence.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 
-/** Throws `CorruptState` if a state has no log, or if a diverged replica is to be rebuilt. */
+/** Throws `UnusableData` if a state has no log, or if a diverged replica is to be rebuilt. */
 export async function prepareConsensus(
   options: InstanceOptions,
   data: DataDirectory,
@@ -34,10 +34,14 @@ export async function prepareConsensus(
   const divergence = divergenceIn(records);
   if (divergence?.isFinal === true)
     throw options.rebuild
-      ? new CorruptState(describeDivergence(divergence, epoch))
+      ? new UnusableData({ part: "all", why: describeDivergence(divergence, epoch) })
       : new DivergenceError(divergence, epoch);
+  // The log is synced before each flush, so such a log has lost records.
   if (records.length === 0 && machine.index > 0)
-    throw new CorruptState(`the state in ${data.statePath} is of commit ${machine.index}, and the log is empty`);
+    throw new UnusableData({
+      part: "all",
+      why: `the state in ${data.statePath} is of commit ${machine.index}, and the log is empty`,
+    });
   const consensusOptions: ConsensusOptions = {
     ...options,
     marker: join(directory, "applying"),

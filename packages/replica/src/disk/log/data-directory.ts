@@ -11,6 +11,9 @@
 //
 // Each recovery begins a new incarnation with its own folders, `log-2` and `state-2`. The earlier states and the oldest log stay
 // until the replica has recovered: if all members lost their logs for the same reason, they hold the only copies.
+//
+// A corrupt state is no reason for a new incarnation. The log has all that the replica has told the others, so the replica keeps its
+// directory id and its votes. The state moves to `corrupt-state-1`, which also stays until the replica has recovered.
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
@@ -37,8 +40,10 @@ export interface DataDirectoryOptions extends KeyedDirectory {
   readonly durability: Durability;
   /** If the log is corrupt, recover from the peers instead of throwing. */
   readonly rebuild?: boolean;
-  /** Forces a recovery from the peers, for this reason. Example: the state is corrupt. */
+  /** Forces a recovery from the peers, for this reason. Example: the state has diverged. */
   readonly distrust?: string;
+  /** Sets the state aside, and keeps the log. */
+  readonly isStateCorrupt?: boolean;
   readonly onPressure?: (pressure: SpacePressure) => void;
   readonly tuning?: Partial<LogTuning>;
   readonly files?: Files;
@@ -81,6 +86,8 @@ export interface DataDirectory {
   readonly id: string;
   readonly ends: EndFile;
   readonly statePath: string;
+  /** The log has outlived its state, so the state may be older than one that the replica has served. */
+  readonly hasLostState: boolean;
   /** Undefined without encryption. */
   readonly cipher: Cipher | undefined;
   /** The id of the key that opens the directory. */
@@ -97,7 +104,7 @@ export interface DataDirectory {
   close(): Promise<void>;
 }
 
-const FOLDER_NAME = /^(?:log|state)-(\d+)$/;
+const FOLDER_NAME = /^(?:log|state|corrupt-state)-(\d+)$/;
 const ID_BYTES = 16;
 /** The log replaced a lost one, is complete and has no record: it can be used as it is. */
 const UNUSED_LOG: FoundStart = { kind: "amnesia", why: "the previous log was lost" };
@@ -176,8 +183,11 @@ async function open(
   if (cipher !== undefined) meta = await useFirstKey(files, options, meta, cipher);
   const identity = { genesisHash, clusterId, incarnation: meta.incarnation, cipher };
   const logDirectory = logOf(meta);
+  const [stateName, asideName] = [`state-${meta.incarnation}`, `corrupt-state-${meta.incarnation}`];
+  if (options.isStateCorrupt === true) await setAside(files, directory, stateName, asideName);
   await files.makeDirectory(logDirectory);
   await files.syncDirectory(directory);
+  const names = await files.list(directory);
   scan ??= await scanLog(files, logDirectory, identity);
   if (cipher !== undefined && hasPlainFiles(scan)) {
     await encryptLog(files, logDirectory, identity, scan).finally(() => closeAll(scan));
@@ -198,13 +208,14 @@ async function open(
   });
   if (!meta.begun) await writeMeta(files, directory, options, (meta = { ...meta, begun: true }));
   const earlier = await foldersBefore(files, directory, meta.incarnation);
+  if (names.includes(asideName)) earlier.push(join(directory, asideName));
   // With durability `memory`, it only records that the log was lost.
   if (durability === "memory") await blockLog.close();
   const ends = await EndFile.open(files, directory, genesisHash).catch(async (error: unknown) => {
     await blockLog.close();
     throw error;
   });
-  const statePath = join(directory, `state-${meta.incarnation}`);
+  const statePath = join(directory, stateName);
   let closing: Promise<void> | undefined;
   let rotating: Promise<unknown> = Promise.resolve();
   return {
@@ -214,6 +225,7 @@ async function open(
     id: meta.id,
     ends,
     statePath,
+    hasLostState: start.kind === "restart" && (names.includes(asideName) || !names.includes(stateName)),
     cipher,
     get keyId() {
       return meta.encryption?.key;
@@ -245,6 +257,13 @@ async function open(
       return closing;
     },
   };
+}
+
+/** Of two corrupt states the first one stays, because the replica has not recovered since then. */
+async function setAside(files: Files, directory: string, name: string, asideName: string): Promise<void> {
+  const names = await files.list(directory);
+  if (names.includes(asideName)) await files.remove(join(directory, name));
+  else if (names.includes(name)) await files.rename(join(directory, name), join(directory, asideName));
 }
 
 /** Creates a folder and makes its name and those of new parents durable. */
@@ -317,12 +336,12 @@ async function foldersBefore(
 ): Promise<string[]> {
   const incarnationOf = (name: string): number => Number(FOLDER_NAME.exec(name)?.[1] ?? Number.POSITIVE_INFINITY);
   return (await files.list(directory))
-    .filter((name) => name.startsWith(kind) && incarnationOf(name) < before)
+    .filter((name) => name.includes(kind) && incarnationOf(name) < before)
     .sort((left, right) => incarnationOf(left) - incarnationOf(right))
     .map((name) => join(directory, name));
 }
 
-/** The folders of the states in a data directory, oldest first. */
+/** The folders of the states in a data directory, oldest first, including those that were set aside. */
 export function statePaths(
   files: Files,
   directory: string,
