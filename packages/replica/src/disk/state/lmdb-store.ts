@@ -217,6 +217,8 @@ export class LmdbStore implements Store {
   /** The share of the usual time and size after which the next flush begins. */
   #share: number = randomShare();
   #flushing: Promise<void> | undefined;
+  #awaitsLog = false;
+  #isAbandoned = false;
   #failure: unknown;
   #closing: Promise<void> | undefined;
 
@@ -491,8 +493,9 @@ export class LmdbStore implements Store {
 
   async #abandon(): Promise<void> {
     clearTimeout(this.#timer);
-    // A flush that has started runs in threads of LMDB and cannot be stopped.
-    await this.#flushing?.catch(() => undefined);
+    this.#isAbandoned = true;
+    // A killed log never ends its sync. After that step, a flush runs in threads of LMDB and cannot be stopped.
+    if (!this.#awaitsLog) await this.#flushing?.catch(() => undefined);
     await this.#root.close();
   }
 
@@ -573,6 +576,7 @@ export class LmdbStore implements Store {
   }
 
   #mayWrite(): boolean {
+    if (this.#isAbandoned) return false;
     return this.#isReplacing() || (this.#waiting[0]?.index ?? Number.POSITIVE_INFINITY) <= this.#released;
   }
 
@@ -609,7 +613,10 @@ export class LmdbStore implements Store {
     const commits = this.#waiting.slice(0, this.#flushable());
     const index = commits.at(-1)?.index ?? current.index;
     try {
+      this.#awaitsLog = true;
       await this.#options.syncLog?.();
+      this.#awaitsLog = false;
+      if (this.#isAbandoned) return;
       // A restored state has become durable meanwhile, and must stay so.
       if (this.#kept !== undefined) return this.#useKept();
       const content = this.#contents[current.content];

@@ -41,6 +41,17 @@ describe("LmdbStore", () => {
   };
   for (const { name, run } of storeConformance(subject)) it(name, run);
 
+  it("can be abandoned while a flush waits for a log that never answers", async () => {
+    const store = openNew({ syncLog: () => new Promise(() => undefined) });
+    store.commit(1, [["key", "value"]]);
+    store.release(1);
+    void store.flush();
+    await store.abandon();
+    const again = openAt(paths.get(store)!);
+    expect(again.index).toBe(0);
+    await again.close();
+  });
+
   it("serves several hundred open snapshots, and reports no corruption when it lacks readers", async () => {
     const store = openNew();
     const snapshots: ReturnType<Store["snapshot"]>[] = [];
