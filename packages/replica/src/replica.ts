@@ -1,7 +1,8 @@
 // Opens a replica and keeps it running.
 //
 // The replica runs one instance (instance.ts) at a time. If the data of an instance is corrupt, the next
-// instance recovers from the other members, and servers see a recovering replica. Any other error stops the replica.
+// instance recovers from the other members, and servers see a recovering replica. Any other error stops the replica
+// within `FAILURE_CLOSE_MS`, so that a service manager can start it again.
 
 import type { KeyObject } from "node:crypto";
 import { getHeapStatistics } from "node:v8";
@@ -58,7 +59,7 @@ import {
 } from "@quorate/server";
 import { openBackup } from "./backup/backup-file.ts";
 import { type Clock, SYSTEM_CLOCK } from "./base/clock.ts";
-import { StorageError } from "./base/storage-error.ts";
+import { deviceError, StorageError } from "./base/storage-error.ts";
 import type { EncryptionKeys } from "./crypto/encryption-key.ts";
 import { createNodeCrypto } from "./crypto/index.ts";
 import { publicKeyOf } from "./crypto/keys.ts";
@@ -71,6 +72,7 @@ import { FirstLinks } from "./members/first-links.ts";
 import { KeyRing, type NextKey } from "./members/key-ring.ts";
 import { checkName, firstPlace, type Place } from "./members/place.ts";
 import { CandidateReports } from "./ports/candidate-reports.ts";
+import { type Distrust, distrustAfter } from "./ports/distrust.ts";
 import { execute } from "./ports/forwarding.ts";
 import { type Instance, openInstance } from "./ports/instance.ts";
 import type { InstanceOptions } from "./ports/instance-options.ts";
@@ -139,19 +141,16 @@ export interface OpenedReplica extends RunningReplica {
 /** Resolves when the replica takes part in consensus. It may not be ready to serve yet. */
 export async function openReplica(options: ReplicaOptions): Promise<OpenedReplica> {
   const replica = new OpenReplica(options);
-  try {
-    await replica.begin();
-    return replica;
-  } catch (error) {
-    await replica.close();
-    throw error;
-  }
+  await replica.begin();
+  return replica;
 }
 
 /** Time that `close` waits for pending commands. */
 const DRAIN_MS = 2_000;
 /** Time that `close` keeps the links of observers. Their commands get a refusal meanwhile, and go to another replica. */
 const REDIRECT_MS = 500;
+/** After a failure, the replica counts as stopped after this time, even if a file or a server has not closed. */
+const FAILURE_CLOSE_MS = 5_000;
 const CONFIRM_RETRY_MS = 20;
 /** A replica that is not ready logs the reason after this time, and then repeats it at the interval. */
 const ADVICE_AFTER_MS = 3_000;
@@ -216,8 +215,8 @@ class OpenReplica implements OpenedReplica {
   #isStarted = false;
   /** The instance whose state the cluster has confirmed. */
   #confirmed: Instance | undefined;
-  /** The instance began without its log. */
-  #hasLostLog = false;
+  /** The instance began without its log, or without its newest state. */
+  #hasLostData = false;
   /** The commit at which the instance was ready for the first time. */
   #readyIndex: CommitIndex | undefined;
   #advisedAt: Millis = Number.NEGATIVE_INFINITY;
@@ -225,6 +224,7 @@ class OpenReplica implements OpenedReplica {
   #pressure: SpacePressure = "none";
   #state: "running" | "closing" | "stopped" = "running";
   #failure: Error | undefined;
+  #failureTimer: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
   #resolveStopped: (stopped: { readonly failure: Error | undefined }) => void = () => undefined;
 
@@ -258,9 +258,9 @@ class OpenReplica implements OpenedReplica {
 
   async begin(): Promise<void> {
     this.#beginning = this.#startInstance(undefined);
-    await this.#beginning;
-    // The disk or the transport may fail before the instance is open.
-    if (this.#failure !== undefined) throw this.#failure;
+    await Promise.race([this.#beginning.catch((cause: unknown) => this.#stopAfter(cause)), this.stopped]);
+    // The disk or the transport may also fail in the background, before the instance is open.
+    if (this.#failure !== undefined) throw (await this.stopped).failure;
     this.#isStarted = true;
     this.#statusHistory = new StatusHistory(
       () => this.#observe(),
@@ -421,11 +421,11 @@ class OpenReplica implements OpenedReplica {
     }
   }
 
-  /** A replica that lost its disk passes through old states, from before the first user or with revoked secrets. */
+  /** A replica that lost its disk or its state passes through old states, from before the first user or with revoked secrets. */
   get #knowsUsers(): boolean {
     const instance = this.#instance;
     if (instance === undefined || instance.machine.awaitsFirstUsers) return false;
-    return instance === this.#confirmed || (instance.machine.index > 0 && !this.#hasLostLog);
+    return instance === this.#confirmed || (instance.machine.index > 0 && !this.#hasLostData);
   }
 
   /** Repeats a linearizable read until the users are known. */
@@ -574,8 +574,13 @@ class OpenReplica implements OpenedReplica {
 
   async alive(): Promise<boolean> {
     if (this.#state === "stopped") return false;
-    const pressure = await this.#instance?.data.blockLog?.checkSpace();
-    return pressure !== "hard";
+    const instance = this.#instance;
+    try {
+      return (await instance?.data.blockLog?.checkSpace()) !== "hard";
+    } catch (error) {
+      instance?.consensus.fail(error);
+      return false;
+    }
   }
 
   ready(): { readonly ready: boolean; readonly why: string } {
@@ -593,7 +598,7 @@ class OpenReplica implements OpenedReplica {
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#close(undefined);
+    this.#closing ??= this.#close();
     return this.#closing;
   }
 
@@ -610,7 +615,7 @@ class OpenReplica implements OpenedReplica {
     this.#resolveStopped({ failure: undefined });
   }
 
-  async #close(failure: Error | undefined): Promise<void> {
+  async #close(): Promise<void> {
     try {
       // Servers first: they wait for pending commands, which needs a running replica.
       await Promise.all(this.#servers.map((server) => server.close()));
@@ -618,27 +623,50 @@ class OpenReplica implements OpenedReplica {
       // The caller of `begin` reports the error.
       await this.#beginning.catch(() => undefined);
       const instance = this.#instance;
-      if (failure === undefined && instance?.consensus.feedsObservers === true)
+      if (this.#failure === undefined && instance?.consensus.feedsObservers === true)
         await new Promise((resolve) => setTimeout(resolve, REDIRECT_MS));
       const until = this.#clock.monotonic() + DRAIN_MS;
       while (
-        failure === undefined &&
+        this.#failure === undefined &&
         instance !== undefined &&
         instance.consensus.isWaiting &&
         this.#clock.monotonic() < until
       )
         await new Promise((resolve) => setTimeout(resolve, 5));
       await instance?.end();
+    } catch (cause) {
+      // After a failure, an error of closing is only a consequence.
+      if (this.#failure !== undefined) return;
+      this.#failure = this.#failureOf(cause);
+      throw this.#failure;
     } finally {
-      this.#statusHistory?.stop();
-      this.#state = "stopped";
-      this.#listeners.clear();
-      this.#resolveStopped({ failure });
+      this.#setStopped();
     }
   }
 
+  #setStopped(): void {
+    clearTimeout(this.#failureTimer);
+    this.#statusHistory?.stop();
+    this.#state = "stopped";
+    this.#listeners.clear();
+    this.#resolveStopped({ failure: this.#failure });
+  }
+
+  /** Stops the replica because of a failure. `stopped` reports the first one. */
+  #stopAfter(cause: unknown): void {
+    if (this.#failure !== undefined || this.#state === "stopped") return;
+    this.#failure = this.#failureOf(cause);
+    this.#failureTimer = setTimeout(() => this.#setStopped(), FAILURE_CLOSE_MS);
+    this.#closing ??= this.#close();
+  }
+
+  #failureOf(cause: unknown): Error {
+    const error = deviceError(`use the data directory ${this.#options.directory}`, cause);
+    return error instanceof Error ? error : new Error(String(error));
+  }
+
   /** Opens an instance, and ends it if the replica was closed in the meantime. */
-  async #startInstance(distrust: string | undefined): Promise<void> {
+  async #startInstance(distrust: Distrust | undefined): Promise<void> {
     if (this.#closing !== undefined) return;
     const instance = await openInstance(this.#instanceOptions(distrust));
     instance.machine.observeScripts((words, author) => {
@@ -647,8 +675,12 @@ class OpenReplica implements OpenedReplica {
     if (this.#closing !== undefined) return await this.#discard(instance);
     this.#instance = instance;
     this.commands = instance.machine.commands;
-    const { start } = instance.data;
-    this.#hasLostLog = start.kind === "amnesia" || instance.consensus.status().recovering.includes(this.name);
+    const { hasLostState, start } = instance.data;
+    this.#hasLostData =
+      start.kind === "amnesia" ||
+      hasLostState ||
+      instance.consensus.isStateRefused ||
+      instance.consensus.status().recovering.includes(this.name);
     this.#readyIndex = undefined;
     this.#confirmState(instance);
   }
@@ -658,7 +690,7 @@ class OpenReplica implements OpenedReplica {
     await instance.end().catch((cause: unknown) => this.#log.warn({ cause }, "cannot close the failed instance"));
   }
 
-  #instanceOptions(distrust: string | undefined): InstanceOptions {
+  #instanceOptions(distrust: Distrust | undefined): InstanceOptions {
     const { bootId, createTransport, directory, durability = "fsync", files, genesis, observer } = this.#options;
     return {
       genesis,
@@ -670,7 +702,7 @@ class OpenReplica implements OpenedReplica {
       encryptionKeys: this.#encryption?.keys,
       initialState: this.#options.initialState,
       durability,
-      rebuild: this.#options.rebuild === true || distrust !== undefined,
+      rebuild: this.#options.rebuild === true,
       distrust,
       skip: this.#options.skip,
       snapshotBytesPerSecond: this.#options.snapshotBytesPerSecond,
@@ -701,30 +733,22 @@ class OpenReplica implements OpenedReplica {
         );
       },
       execute: (bytes, answer, from) => execute(this, bytes, answer, (command) => this.#reports.refusal(from, command)),
-      onFailure: (failure) => void this.#failed(failure),
+      onFailure: (failure) => this.#failed(this.#failureOf(failure)),
       files,
       bootId,
     };
   }
 
   /** Handles the failure of an instance. Corruption leads to a recovery, any other failure stops the replica. */
-  async #failed(failure: Error): Promise<void> {
+  #failed(failure: Error): void {
     this.#log.error({ error: failure.message, code: (failure as { code?: unknown }).code }, "replica failed");
-    if (this.#state !== "running") return;
     const isCorruption = failure instanceof StorageError && failure.code === "corruption";
     const failed = this.#instance;
-    if (!isCorruption || failed === undefined) {
-      this.#failure = failure;
-      this.#closing ??= this.#close(failure);
-      return;
-    }
-    this.#instance = undefined;
-    this.#beginning = this.#discard(failed).then(() => this.#startInstance(failure.message));
-    try {
-      await this.#beginning;
-    } catch (cause) {
-      this.#failure = cause instanceof Error ? cause : new Error(String(cause));
-      this.#closing ??= this.#close(this.#failure);
+    if (!isCorruption || failed === undefined || this.#closing !== undefined) this.#stopAfter(failure);
+    else {
+      this.#instance = undefined;
+      this.#beginning = this.#discard(failed).then(() => this.#startInstance(distrustAfter(failure)));
+      this.#beginning.catch((cause: unknown) => this.#stopAfter(cause));
     }
   }
 

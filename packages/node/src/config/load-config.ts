@@ -2,7 +2,7 @@
 // setting. All problems are reported together, and unknown keys and variables are refused.
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { type Durability, parseS3Url } from "@quorate/replica";
+import { type Durability, deviceError, isErrorOfPath, parseS3Url } from "@quorate/replica";
 import type { Address, Setting } from "@quorate/server";
 import { isMap, isNode, LineCounter, parseDocument } from "yaml";
 import type { z } from "zod";
@@ -35,6 +35,8 @@ export interface EffectiveSetting {
 
 export interface LoadedConfig {
   readonly config: ReplicaConfig;
+  /** The absolute path of the configuration file, if there is one. */
+  readonly file: string | undefined;
   readonly settings: readonly EffectiveSetting[];
   /** The absolute paths of the settings that name a file or a folder, by key. */
   readonly paths: ReadonlyMap<string, string | undefined>;
@@ -110,6 +112,7 @@ export async function loadConfig(sources: ConfigSources): Promise<LoadedConfig> 
   const named = SETTINGS.filter(({ path }) => path === true);
   return {
     config,
+    file: file && resolve(directory, file),
     env,
     settings,
     paths: new Map(named.map((one) => [one.key, pathOf(one, sourced.get(one.key), base)])),
@@ -120,6 +123,7 @@ async function readText(path: string, name: string): Promise<string> {
   try {
     return await readFile(path, "utf8");
   } catch (error) {
+    if (!isErrorOfPath(error)) throw deviceError(`read ${path}`, error, "try again");
     const what = (error as NodeJS.ErrnoException).code === "ENOENT" ? "no such file" : String(error);
     throw new ConfigProblems([
       {

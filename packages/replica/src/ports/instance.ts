@@ -1,17 +1,19 @@
 // One run of a replica on the data of its directory. If the data are corrupt, the replica ends the instance and opens the
 // next one, which recovers from the other members.
 //
-// Nothing is sent before the data are checked. If the state is corrupt, or the log does not reach back to it, the instance
-// starts as after a lost disk.
+// Nothing is sent before the data are checked. If the state is corrupt, the instance starts with its log and an empty state. It then
+// applies the log again, or fetches a snapshot if the log does not reach back so far. If the log is corrupt, or the state has
+// diverged, the instance starts as after a lost disk: such a log cannot be trusted.
 
-import { StorageError } from "../base/storage-error.ts";
+import { CorruptState, deviceError, StorageError } from "../base/storage-error.ts";
 import { type DataDirectory, openDataDirectory, statePaths } from "../disk/log/data-directory.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
-import { type OpenedState, openState, StateLost } from "../disk/state/open-state.ts";
+import { type OpenedState, openState } from "../disk/state/open-state.ts";
 import { Scrubber } from "../disk/state/scrubber.ts";
 import { StateTrial } from "../disk/state/state-trial.ts";
 import { removeSuperseded } from "../disk/state/stopped-states.ts";
 import { Consensus } from "./consensus.ts";
+import { distrustAfter, UnusableData } from "./distrust.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 import { prepareConsensus } from "./prepare.ts";
 
@@ -25,16 +27,25 @@ export interface Instance extends OpenedState {
 }
 
 export async function openInstance(options: InstanceOptions): Promise<Instance> {
+  const { distrust, log } = options;
+  if (distrust?.part === "state")
+    log.error({ why: distrust.why }, "the state cannot be used; the replica keeps its log, and rebuilds the state");
+  else if (distrust !== undefined)
+    log.error({ why: distrust.why }, "the data cannot be used; the replica rebuilds them from the other members");
   try {
-    return await open(options, options.distrust);
+    return await open(options);
   } catch (error) {
-    if (!(error instanceof StateLost)) throw error;
-    options.log.error({ why: error.message }, "the state cannot be used; it is rebuilt from the other members");
-    return await open(options, error.message);
+    const next = error instanceof UnusableData ? error.distrust : error instanceof CorruptState && distrustAfter(error);
+    if (next === false) throw error;
+    // New data that are corrupt at once show a broken disk.
+    if (distrust?.part === "all" || distrust?.part === next.part)
+      throw new StorageError("corruption", `${next.why}; check the device`, error);
+    return await openInstance({ ...options, distrust: next });
   }
 }
 
-async function open(options: InstanceOptions, distrust: string | undefined): Promise<Instance> {
+async function open(options: InstanceOptions): Promise<Instance> {
+  const { distrust } = options;
   const { bootId, directory, durability, files, genesis, genesisHash, log, onLocked, onPressure, rebuild } = options;
   const data = await openDataDirectory({
     directory,
@@ -45,7 +56,8 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
     rebuild,
     onLocked,
     onPressure,
-    ...(distrust === undefined ? {} : { distrust }),
+    isStateCorrupt: distrust?.part === "state",
+    ...(distrust?.part === "all" ? { distrust: distrust.why } : {}),
     ...(files === undefined ? {} : { files }),
     ...(bootId === undefined ? {} : { bootId }),
   });
@@ -54,8 +66,12 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
   const trial = new StateTrial(data.statePath);
   let isOpen = false;
   let corruption: Error | undefined;
-  // The commits of the log are applied again during the start, and can read a corrupt record.
+  let hasFailed = false;
   const onFailure = (failure: Error): void => {
+    // The store and consensus can both report the same failure.
+    if (hasFailed) return;
+    hasFailed = true;
+    // The commits of the log are applied again during the start, and can read a corrupt record.
     if (!isOpen && failure instanceof StorageError && failure.code === "corruption") corruption = failure;
     else options.onFailure(failure);
   };
@@ -69,7 +85,7 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
       });
     }
     options.onStep("log");
-    state = await openState(data, trial, options, (index) => consensus?.flushed(index));
+    state = await openState(data, trial, { ...options, onFailure }, (index) => consensus?.flushed(index));
     const { consensusOptions, start } = await prepareConsensus(options, data, state);
     options.onStep("records");
     const { store } = state;
@@ -77,16 +93,32 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
     consensus = new Consensus({ ...consensusOptions, onFailure });
     await consensus.start(start);
     options.onStep("replay");
-    if (corruption !== undefined) throw new StateLost(corruption.message);
+    if (corruption !== undefined) throw new UnusableData(distrustAfter(corruption));
     isOpen = true;
     return new OpenInstance(data, trial, state, consensus);
   } catch (error) {
-    trial.end();
-    await consensus?.stop();
-    await state?.store.close();
-    await data.close();
-    throw error;
+    // The first error is the cause of any later one.
+    await closeParts(consensus, trial, state?.store, data).catch(() => undefined);
+    throw deviceError(`open the data directory ${directory}`, error);
   }
+}
+
+/** Closes each part even if another one fails. Such a part is left as after a crash, which every start can handle. */
+async function closeParts(
+  consensus: Consensus | undefined,
+  trial: StateTrial,
+  store: OpenedState["store"] | undefined,
+  data: DataDirectory,
+): Promise<void> {
+  const errors: unknown[] = [];
+  for (const close of [() => consensus?.stop(), () => trial.end(), () => store?.close(), () => data.close()]) {
+    try {
+      await close();
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  if (errors.length > 0) throw errors[0];
 }
 
 class OpenInstance implements Instance {
@@ -107,13 +139,14 @@ class OpenInstance implements Instance {
     this.#scrubber = new Scrubber({
       blockLog: data.blockLog,
       store,
-      onCorruption: (error) => consensus.fail(error),
+      onFailure: (error) => consensus.fail(error),
       onStateRead: () => trial.end(),
     });
   }
 
   end(): Promise<void> {
-    this.#ending ??= this.#end();
+    this.#scrubber.stop();
+    this.#ending ??= closeParts(this.consensus, this.#trial, this.store, this.data);
     return this.#ending;
   }
 
@@ -121,15 +154,5 @@ class OpenInstance implements Instance {
     this.#scrubber.stop();
     this.#ending ??= Promise.all([this.consensus.stop(), this.store.abandon()]).then(() => undefined);
     return this.#ending;
-  }
-
-  async #end(): Promise<void> {
-    this.#scrubber.stop();
-    await this.consensus.stop();
-    this.#trial.end();
-    // What cannot be closed in order is left as after a crash, which every start can handle.
-    const closed = await Promise.allSettled([this.store.close(), this.data.close()]);
-    const failed = closed.find((result) => result.status === "rejected");
-    if (failed !== undefined) throw failed.reason;
   }
 }

@@ -13,12 +13,13 @@ import {
 import { type DataDirectory, DEFAULT_LOG_TUNING } from "../disk/log/data-directory.ts";
 import { keepLevel } from "../disk/log/level-file.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
-import { type OpenedState, StateLost } from "../disk/state/open-state.ts";
+import type { OpenedState } from "../disk/state/open-state.ts";
 import type { ConsensusOptions } from "./consensus.ts";
+import { UnusableData } from "./distrust.ts";
 import { DivergenceError, describeDivergence } from "./divergence.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 
-/** Throws `StateLost` if a state has no log, or if a diverged replica is to be rebuilt. */
+/** Throws `UnusableData` if a state has no log, or if a diverged replica is to be rebuilt. */
 export async function prepareConsensus(
   options: InstanceOptions,
   data: DataDirectory,
@@ -33,10 +34,14 @@ export async function prepareConsensus(
   const divergence = divergenceIn(records);
   if (divergence?.isFinal === true)
     throw options.rebuild
-      ? new StateLost(describeDivergence(divergence, epoch))
+      ? new UnusableData({ part: "all", why: describeDivergence(divergence, epoch) })
       : new DivergenceError(divergence, epoch);
+  // The log is synced before each flush, so such a log has lost records.
   if (records.length === 0 && machine.index > 0)
-    throw new StateLost(`the state in ${data.statePath} is of commit ${machine.index}, and the log is empty`);
+    throw new UnusableData({
+      part: "all",
+      why: `the state in ${data.statePath} is of commit ${machine.index}, and the log is empty`,
+    });
   const consensusOptions: ConsensusOptions = {
     ...options,
     marker: join(directory, "applying"),
