@@ -484,7 +484,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const none = { round: 0, ownsSlots: false, isIgnored: false, equivocations: 0, recovers: false };
     return {
       availability: this.availability,
-      isRestoring: this.#stateReceiver.isCopying,
+      isRestoring: this.#stateReceiver.isCopying || (this.role === "member" && this.isStateDiscarded && !this.isTooWeak),
       divergence: this.#observation.divergence,
       round: 0,
       isWriting: false,

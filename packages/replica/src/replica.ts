@@ -557,6 +557,7 @@ class OpenReplica implements OpenedReplica {
       status: this.status(),
       waiting: this.#instance?.consensus.waitingFor() ?? [],
       stall: this.#instance?.consensus.stall(),
+      snapshotProblem: this.#instance?.consensus.snapshotProblem,
       recovering: this.#instance?.consensus.status().recovering ?? [],
       epochStart: this.epoch.start,
       isOpening: this.#instance === undefined,

@@ -23,6 +23,7 @@ import {
   MachineAdapter,
   type Mark,
   type MarkFacts,
+  type SnapshotProblem,
   STALL_CHECK_MS,
   StallWatch,
   type Supervisor,
@@ -447,6 +448,10 @@ export class Consensus {
 
   waitingFor(): ExplainReport["waiting"] {
     return waitingOf(this.#standing);
+  }
+
+  get snapshotProblem(): SnapshotProblem | undefined {
+    return this.#supervisor.snapshotProblem;
   }
 
   stall(): Stall {

@@ -1,5 +1,6 @@
 // The facts from which `explain` derives its findings.
 import type { ExplainReport, StatusReport } from "@quorate/client/api";
+import type { SnapshotProblem } from "@quorate/engine";
 import type { Stall } from "../ports/status.ts";
 
 /** `explain` reports a stall from this time on, before the replica stops being ready. */
@@ -10,6 +11,7 @@ export interface ExplainInput {
   /** The oldest undecided rounds, and the core's description of their slots. */
   readonly waiting?: ExplainReport["waiting"];
   readonly stall?: Stall | undefined;
+  readonly snapshotProblem?: SnapshotProblem | undefined;
   /** Why the replica cannot serve linearizable operations. */
   readonly notReadyBecause?: string;
   /** Names of the members that recover from a lost disk. */

@@ -47,7 +47,8 @@ function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Fi
   ];
 }
 
-function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: ExplainInput): readonly Finding[] {
+function explainMode(input: ExplainInput): readonly Finding[] {
+  const { status, since, dump, notReadyBecause, recovering = [] } = input;
   const { mode, replica, members } = status;
   const forMs = since?.modeMs;
   const common = { members: [replica.name], ...(forMs === undefined ? {} : { forMs }) };
@@ -107,12 +108,14 @@ function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: 
       ];
     }
     case "restoring":
+      // The advice to wait would be wrong. Another finding has the problem.
+      if (input.snapshotProblem !== undefined) return [];
       return [
         {
           kind: "restoring",
           severity: status.ready ? "warning" : "critical",
           ...common,
-          what: `${replica.name} fetches a snapshot, because the other members have deleted the blocks that it missed${status.transfer ? `: ${printTransfer(status.transfer)}` : ""}`,
+          what: `${replica.name} fetches a snapshot, because it has lost its state, or the other members have deleted the blocks that it missed${status.transfer ? `: ${printTransfer(status.transfer)}` : ""}`,
           todo: "wait until it has the snapshot; the other members serve clients",
         },
       ];

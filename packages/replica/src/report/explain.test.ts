@@ -192,6 +192,16 @@ describe("explainReport", () => {
     expect(first({ status: status({ ready: false }), stall: { forMs: 31_000, waitsFor } })?.what).toMatch(cause);
   });
 
+  it("says why a replica finds no snapshot, and does not advise to wait", () => {
+    const { findings } = explainReport({
+      status: status({ ready: false, mode: "restoring", members: [{}, {}, down(9_000)] }),
+      snapshotProblem: { why: "unfit", indexMin: 700 },
+    });
+    expect(findings[0]).toMatchObject({ kind: "restoring", members: ["a", "c"] });
+    expect(findings[0]!.what).toContain("needs a snapshot with commit 700 or a later one, but it refuses each offer");
+    expect(JSON.stringify(findings)).not.toContain("wait until");
+  });
+
   it("says which replies a replica that lost its disk needs, and which members to start", () => {
     const found = first({
       status: status({ mode: "recovering", ready: false, members: [{}, {}, {}, down(1), down(1)] }),

@@ -10,6 +10,7 @@ import { findInLevel } from "./explain-level.ts";
 import { findInMembers } from "./explain-members.ts";
 import { findInObserver } from "./explain-observer.ts";
 import { explainSpace, findInReplica } from "./explain-replica.ts";
+import { findInSnapshot } from "./explain-snapshot.ts";
 import { findInStall } from "./explain-stall.ts";
 
 const ORDER: Readonly<Record<Finding["severity"], number>> = { critical: 0, warning: 1, note: 2 };
@@ -30,7 +31,7 @@ function find(input: ExplainInput): Finding[] {
   const successor = findSuccessor(input);
   // The other findings would advise to start the old members, and so a second history.
   if (successor?.severity === "critical") return [successor, ...explainSpace(input)];
-  return [...(successor === undefined ? [] : [successor]), ...findInOwnCluster(input)];
+  return [...(successor === undefined ? [] : [successor]), ...findInSnapshot(input), ...findInOwnCluster(input)];
 }
 
 function findInOwnCluster(input: ExplainInput): Finding[] {
