@@ -54,6 +54,7 @@ export {
   isSupervisorFrame,
   NO_OFFER,
   OFFER,
+  OFFERS_MAX,
   PAGE,
   PAGE_CHUNKS,
   PAGE_REQUEST,

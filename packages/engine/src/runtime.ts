@@ -435,10 +435,13 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#catchUpWithLog();
   }
 
-  /** Makes the commits of the loaded blocks again. The state may already include them. */
+  /**
+   * Makes the commits of the loaded blocks again. The state may already include them. If the state must be flushed first, later
+   * turns apply the rest: after a snapshot, the log can be far ahead of the state.
+   */
   #catchUpWithLog(): void {
     this.#core.turn(this.#now, undefined);
-    while (this.#core.commits.length > 0) this.#applyCommits();
+    while (this.#core.commits.length > 0 && this.#progress !== "waiting") this.#applyCommits();
   }
 
   #plan(): void {

@@ -32,7 +32,8 @@ export class StallWatch {
   readonly #ports: StallPorts;
   #index: CommitIndex;
   #ranAt: Millis;
-  #isExpecting = false;
+  /** The last commit at the time of the last `expectCommit`. */
+  #expectedAfter: CommitIndex | undefined;
   /** Undefined while nothing has waited since the last commit. */
   #waitedMs: Millis | undefined;
 
@@ -53,7 +54,7 @@ export class StallWatch {
 
   /** Call it when the replica accepts a command, and while reads get no answer. */
   expectCommit(): void {
-    this.#isExpecting = true;
+    this.#expectedAfter = this.#ports.machine.index;
   }
 
   run(): void {
@@ -63,12 +64,11 @@ export class StallWatch {
     if (machine.index !== this.#index) {
       this.#index = machine.index;
       this.#waitedMs = undefined;
-      this.#isExpecting = false;
     }
     if (this.#waitedMs === undefined) {
       // The waiting bytes of an observer include its read barriers, which need no commit.
       const hasCommands = supervisor.role === "member" && supervisor.status().waitingBytes > 0;
-      if (this.#isExpecting || hasCommands) this.#waitedMs = 0;
+      if (this.#expectedAfter === machine.index || hasCommands) this.#waitedMs = 0;
     } else if (!machine.isApplying && isExcused?.() !== true) {
       this.#waitedMs += elapsedMs;
       if (this.#waitedMs >= TICK_AFTER_MS) supervisor.advanceTime(supervisor.logTime + 1);

@@ -484,7 +484,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const none = { round: 0, ownsSlots: false, isIgnored: false, equivocations: 0, recovers: false };
     return {
       availability: this.availability,
-      isRestoring: this.#stateReceiver.isCopying || (this.role === "member" && this.isStateDiscarded && !this.isTooWeak),
+      isRestoring:
+        this.#stateReceiver.isCopying || (this.role === "member" && this.isStateDiscarded && !this.isTooWeak),
       divergence: this.#observation.divergence,
       round: 0,
       isWriting: false,
@@ -895,7 +896,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       if (!this.#stateReceiver.isCopying) follower.run(now, until());
       else follower.pause();
       const indexMin = Math.max(follower.index + 1, this.#resumableIndex);
-      const restored = this.#runTransfer(follower.needsState, { indexMin, needsPoint: this.role === "member" }, now);
+      // If the log has deleted this whole epoch, the replica has lost the End, and the other members send it again.
+      const isNeeded = follower.needsState && Number.isFinite(indexMin);
+      const restored = this.#runTransfer(isNeeded, { indexMin, needsPoint: this.role === "member" }, now);
       if (restored !== undefined) follower.restored(restored.claim, restored.epoch.epoch, restored.sources[0], now);
       // A source without a quorum has no newer commit, but the cluster may have many.
       if (isEndless && follower.isCaughtUp && now - follower.currentAt < CURRENT_MS) this.#askForSeat(now);

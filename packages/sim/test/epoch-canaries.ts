@@ -118,7 +118,7 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     sabotage() {
       replace(TargetSearch.prototype, "isHonest", () => true);
       // Otherwise the search asks again for more signers, which also rejects a lone source.
-      replace(TargetSearch.prototype, "hasHonestOffers", false);
+      replace(TargetSearch.prototype, "hasHonestProof", () => false);
     },
     report: /which no honest member has pinned/,
   },

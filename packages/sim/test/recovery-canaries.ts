@@ -1,10 +1,12 @@
 // Broken rules without which a quorum does not recover.
 import { CatchUp, EpochSupervisor, StateSource, TargetSearch } from "@quorate/engine/internals";
+import { OUTAGES } from "../src/scenario/named/outages.ts";
 import { randomOutageScenario } from "../src/scenario/random-outages.ts";
 import { randomTransferScenario } from "../src/scenario/random-transfers.ts";
-import { OUTAGES } from "../src/scenario/named/outages.ts";
 import { Replica } from "../src/world/replica.ts";
 import { type Canary, replace } from "./canary.ts";
+
+const named = (wanted: string) => () => OUTAGES.find(({ name }) => name === wanted)!;
 
 const STOPPED = { scenario: randomOutageScenario, verdict: "no-progress", report: /progress: replica/ } as const;
 
@@ -19,7 +21,7 @@ export const RECOVERY_CANARIES: readonly Canary[] = [
     ...STOPPED,
     name: "restore-without-point",
     about: "a replica installs a snapshot before the commit point of that snapshot is durable",
-    scenario: () => OUTAGES.find(({ name }) => name === "outage-after-restore")!,
+    scenario: named("outage-after-restore"),
     sabotage: () => replace(EpochSupervisor.prototype, "keepPoint", (_, done) => done()),
   },
   {
@@ -33,8 +35,22 @@ export const RECOVERY_CANARIES: readonly Canary[] = [
     ...STOPPED,
     name: "unearned-turn",
     about: "a source of blocks keeps its whole turn without a useful block",
-    scenario: () => OUTAGES.find(({ name }) => name === "source-sends-only-proposals")!,
+    scenario: named("source-sends-only-proposals"),
     sabotage: () => replace(CatchUp.prototype, "earnedMs", Number.POSITIVE_INFINITY),
+  },
+  {
+    ...STOPPED,
+    name: "interrupted-turn-restarts",
+    about: "an interrupted source of blocks begins again at the start of its answer",
+    scenario: named("source-reads-known-blocks"),
+    sabotage: () => replace(CatchUp.prototype, "interrupt", () => undefined),
+  },
+  {
+    ...STOPPED,
+    name: "offer-without-point",
+    about: "a source offers its state before it has read its log",
+    scenario: named("source-starts-during-request"),
+    sabotage: () => replace(StateSource.prototype, "awaitsPoint", () => false),
   },
 ];
 

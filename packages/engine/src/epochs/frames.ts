@@ -195,8 +195,10 @@ const KEY_BYTES_MAX = 2048;
 export const LATER_CLAIMS_MAX = 255;
 export const STEP_MIN = 128;
 export const STEP_MAX = 4096;
-/** A source keeps this many states for one request: the first one that it has offered, and the newest ones. */
-export const OFFERS_MAX = 4;
+/** The receiver chooses among this many states of a source: the first one that the source has offered, and the newest ones. */
+export const OFFERS_MAX = 3;
+/** A source keeps two states more, because it may pin two further ones while the choice is on its way. */
+export const PINS_MAX: number = OFFERS_MAX + 2;
 export const PAGE_CHUNKS = 64;
 /** Of one request for chunks. */
 export const REQUESTED_BYTES_MAX: number = 1024 * 1024;

@@ -284,5 +284,5 @@ export function encodePoint({ epoch, point }: EpochPoint): Uint8Array {
 export function pointOf({ point }: Pick<Claim, "point">): EpochPoint | undefined {
   if (point.length === 0) return undefined;
   const reader = new Reader(point);
-  return { epoch: reader.varint(), point: readPoint(reader, reader.varint()) };
+  return { epoch: reader.varint(), point: readPoint(reader, reader.count(point.length, 1)) };
 }

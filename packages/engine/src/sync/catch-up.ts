@@ -9,8 +9,9 @@ const TIMEOUT_MS = 500;
 /** After this time, the replica changes the source in any case. A Byzantine source could answer slowly without end. */
 const TURN_MS = 10_000;
 /**
- * In Byzantine mode a source keeps its turn for this time, and then only while the DAG grows at the rate below. Otherwise a
- * source could hold each of its turns with useless blocks, and the quorum may be waiting for this member.
+ * In Byzantine mode a source is interrupted after this time, unless the DAG grows at the rate below. Otherwise a source could fill
+ * each of its turns with useless blocks, and the quorum may be waiting for this member. An honest source may first have to read a
+ * long part of its log that this member has already. So an interrupted turn continues at the same position after the other sources.
  */
 const UNEARNED_MS = 1000;
 const BYTES_PER_MS = 100;
@@ -45,8 +46,10 @@ export class CatchUp {
   #askedAt: Millis = 0;
   #heardAt: Millis = 0;
   #parts = 1;
-  /** When the turn of the source began, and `acceptedBytes` of the core at that time. */
-  #turn = { at: 0, bytes: 0 };
+  /** When the turn of the source began or continued, `acceptedBytes` of the core at that time, and when the turn ends. */
+  #turn = { at: 0, bytes: 0, endsAt: 0 };
+  /** By source: the rest of its interrupted turn. */
+  readonly #interrupted = new Map<AuthorIndex, { readonly position: number; readonly leftMs: Millis }>();
   #lastSource = -1;
   /** Members that answered `GONE` since the last restore, with the own commit index and their round at that time. */
   readonly #forgotten = new Map<AuthorIndex, { readonly index: CommitIndex; readonly round: Round }>();
@@ -88,6 +91,7 @@ export class CatchUp {
   linkDown(member: AuthorIndex): void {
     this.#reported[member] = [];
     this.#highest[member] = 0;
+    this.#interrupted.delete(member);
     if (this.#source === member) this.#source = undefined;
   }
 
@@ -117,6 +121,7 @@ export class CatchUp {
   /** Call it after a restore. The `keepers` keep the blocks since the snapshot until `replayUntil`. */
   restored(replayUntil: Millis, keepers: readonly AuthorIndex[]): void {
     this.#forgotten.clear();
+    this.#interrupted.clear();
     this.#keepers = keepers;
     this.#replayUntil = replayUntil;
   }
@@ -155,25 +160,40 @@ export class CatchUp {
     const { farAhead, missing } = this.#core.intake;
     this.wakeAt = Number.POSITIVE_INFINITY;
     if (this.#source === undefined && !this.#isBehind && missing.size === 0 && farAhead === undefined) return;
-    if (now >= this.#dueAt) this.#source = undefined;
+    if (this.#source !== undefined && now >= this.#dueAt) this.#leaveSource(this.#source, now);
     if (this.#source === undefined) {
       const source = this.#chooseSource();
       this.#isBehind = source !== undefined;
-      if (source === undefined) return;
+      if (source === undefined) {
+        this.#interrupted.clear();
+        return;
+      }
       if (now < this.#pauseUntil) {
         this.wakeAt = this.#pauseUntil;
         return;
       }
-      this.#position = 0;
-      this.#turn = { at: now, bytes: this.#core.acceptedBytes };
+      const { leftMs, position } = this.#interrupted.get(source) ?? { leftMs: TURN_MS, position: 0 };
+      this.#interrupted.delete(source);
+      this.#position = position;
+      this.#turn = { at: now, bytes: this.#core.acceptedBytes, endsAt: now + leftMs };
       this.#ask(source, now);
     }
     this.wakeAt = this.#dueAt;
   }
 
-  /** When the source loses its turn, unless more blocks arrive. */
+  #leaveSource(source: AuthorIndex, now: Millis): void {
+    const { endsAt } = this.#turn;
+    if (now < Math.min(this.#heardAt + TIMEOUT_MS, endsAt)) this.interrupt(source, endsAt - now);
+    this.#source = undefined;
+  }
+
+  interrupt(source: AuthorIndex, leftMs: Millis): void {
+    this.#interrupted.set(source, { position: this.#position, leftMs });
+  }
+
+  /** When the replica leaves the source, unless more blocks arrive. */
   get #dueAt(): Millis {
-    return Math.min(this.#heardAt + TIMEOUT_MS, this.#turn.at + Math.min(TURN_MS, this.earnedMs));
+    return Math.min(this.#heardAt + TIMEOUT_MS, this.#turn.endsAt, this.#turn.at + this.earnedMs);
   }
 
   get earnedMs(): Millis {

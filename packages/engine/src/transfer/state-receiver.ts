@@ -155,6 +155,7 @@ export class StateReceiver<T extends Ticket> {
     this.#ports.mark("snapshot-abandoned", { ...facts, sources: copy.sources.join() });
     this.#search.end();
     this.#search.widen();
+    this.#search.suspect(target.sources.filter((member) => !copy.sources.includes(member)));
     this.#failures += 1;
     // The restore may have lacked the space.
     if (progress === "complete") this.#dropLeftover();

@@ -1,6 +1,15 @@
 import { Writer } from "@quorate/core";
 import { expect, it } from "vitest";
-import { CHUNK_REQUEST, type Frame, NO_TARGET, PROGRESS, TARGET, TARGET_REQUEST } from "../epochs/frames.ts";
+import {
+  CHOICE,
+  CHUNK_REQUEST,
+  type Frame,
+  NO_TARGET,
+  PINS_MAX,
+  PROGRESS,
+  TARGET,
+  TARGET_REQUEST,
+} from "../epochs/frames.ts";
 import type { TransferStatus } from "../supervisor-interface.ts";
 import { type StateRequest, StateSource } from "./state-source.ts";
 
@@ -8,14 +17,21 @@ const KEY = Uint8Array.of(1);
 const EVERY_MS = 20_000;
 const MINUTES_MAX = 120;
 
-function sourceOf(close: () => void, send: (to: number, frame: Frame) => void = () => undefined) {
+function sourceOf(
+  close: (index: number) => void,
+  send: (to: number, frame: Frame) => void = () => undefined,
+  state = { index: 1 },
+) {
   const entry = new Writer();
   for (const part of [KEY, new Uint8Array(8 * 2 ** 20)]) entry.sized(part);
   const pieces = [entry.finish()];
   return new StateSource({
     ends: { epoch: { epoch: 0, start: 0, members: [] } },
-    history: { index: 1, appliedAt: -1, stateClaim: () => ({ first: 0, last: 1, bytes: 0, digest: "", point: KEY }) },
-    machine: { snapshot: () => ({ piecesFrom: () => pieces, close }) },
+    history: Object.assign(state, {
+      appliedAt: -1,
+      stateClaim: () => ({ first: 0, last: state.index, bytes: 0, digest: "", point: KEY }),
+    }),
+    machine: { snapshot: () => ({ piecesFrom: () => pieces, close: close.bind(undefined, state.index) }) },
     tuning: { retainedBytesMax: 1, snapshotBytesPerSecond: 1e9 },
     loop: { now: () => 0 },
     keys: { cluster: "00", hash: () => KEY },
@@ -50,6 +66,22 @@ const readsOf =
 
 it("a receiver that reads a kilobyte in a second keeps its snapshot", () => {
   expect(minutesKept(readsOf(EVERY_MS))).toBe(MINUTES_MAX);
+});
+
+it("a source keeps its first and its newest states until the choice, and then only the chosen one", () => {
+  const [state, open] = [{ index: 0 }, new Set<number>()];
+  const source = sourceOf(
+    (index) => open.delete(index),
+    (_, frame) => frame.kind === TARGET && open.add(frame.claim.last),
+    state,
+  );
+  const commit = (): void => source.run(1000 * ++state.index);
+  source.requested(9, { kind: TARGET_REQUEST, id: 1, indexMin: 0, step: 1, resumes: false }, 0);
+  for (let count = 0; count < 20; count++) commit();
+  expect([...open]).toEqual([1, ...Array.from({ length: PINS_MAX - 1 }, (_, at) => 22 - PINS_MAX + at)]);
+  source.requested(9, { kind: CHOICE, id: 1, last: 19 }, 20_000);
+  commit();
+  expect([...open]).toEqual([19]);
 });
 
 it("empty reads do not extend a lease", () => {

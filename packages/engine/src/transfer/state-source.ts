@@ -18,10 +18,10 @@ import {
   type FrameOf,
   type ListedChunk,
   NO_TARGET,
-  OFFERS_MAX,
   PAGE,
   PAGE_CHUNKS,
   type PAGE_REQUEST,
+  PINS_MAX,
   PROGRESS,
   RELEASE,
   REQUESTS_MAX,
@@ -211,7 +211,9 @@ export class StateSource<T extends Ticket> {
       if (history.index <= this.#lastOffered(peer)) continue;
       // If the cluster needs the receiver for a quorum, no further commit comes.
       const stillAt = Math.max(history.appliedAt + request.step, this.#allowedAt.get(peer) ?? now);
-      if (this.#isDue(stillAt, now) && history.partial === undefined) this.#pin(peer, request, at(), now);
+      if (!this.#isDue(stillAt, now) || history.partial !== undefined) continue;
+      if (this.awaitsPoint(peer)) this.#isDue(now + request.step, now);
+      else this.#pin(peer, request, at(), now);
     }
     for (const [peer, lease] of this.#leases) {
       this.#isDue(lease.until, now);
@@ -220,6 +222,12 @@ export class StateSource<T extends Ticket> {
       this.wakeAt = now;
       return;
     }
+  }
+
+  /** A member cannot use a state without its commit point. After a start, the point exists only when the runtime has read the log. */
+  awaitsPoint(peer: MemberNumber): boolean {
+    const { at, ends, history } = this.#ports;
+    return this.#isMember(peer) && history.index > ends.epoch.start && at() === undefined;
   }
 
   #lastOffered(peer: MemberNumber): CommitIndex {
@@ -347,7 +355,7 @@ export class StateSource<T extends Ticket> {
     mark("snapshot-served", { member: peer, commit: claim.last });
     if (!this.offersAgain) this.#waiting.delete(peer);
     if (lease !== undefined) {
-      if (lease.later.push({ claim, snapshot }) === OFFERS_MAX) lease.later.shift()!.snapshot.close();
+      if (lease.later.push({ claim, snapshot }) === PINS_MAX) lease.later.shift()!.snapshot.close();
       return;
     }
     const limits = { until: now + replayMs(0), readBytes: 0, logBytesMax: this.logBytes + tuning.retainedBytesMax };

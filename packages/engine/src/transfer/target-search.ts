@@ -5,6 +5,10 @@
 // members apply the same commits, so they soon offer the same state, whenever each of them got the request. If a member lags by
 // more than the offers that the others keep, the search doubles the step. At the longest step the request stays open, because
 // a Byzantine member could otherwise place each step between two requests.
+//
+// A Byzantine member can also sign a true state that only one honest member has offered, and then supply nothing. So the search
+// suspects each source that a failed copy has lost, and waits for a state that the other members prove. That is only a preference,
+// because an honest source can fail too.
 import {
   type CommitIndex,
   concatBytes,
@@ -113,6 +117,8 @@ export class TargetSearch {
   #step = STEP_MIN;
   #pauseMs = PAUSE_MS_MIN;
   #beganAt: Millis = 0;
+  /** The sources that were lost by each failed copy since the last complete one. */
+  #suspects: (readonly MemberNumber[])[] = [];
   problem: SnapshotProblem | undefined;
   /** Asks for the state that the members still hold for this replica, of which it has a part. */
   resumes = false;
@@ -129,7 +135,12 @@ export class TargetSearch {
   /** Whether the honest members that have answered can prove a target without any other member. */
   get hasHonestOffers(): boolean {
     const { epoch, offerers } = this.#request!;
-    return hasHonestProof(epoch, offerers);
+    return this.hasHonestProof(epoch, offerers);
+  }
+
+  /** Whether the honest ones among these members can prove a target without any other member. */
+  hasHonestProof(epoch: Epoch, members: readonly MemberNumber[]): boolean {
+    return stakeOf(epoch, members) > 2 * epoch.fault.byzantine;
   }
 
   /** Call it until it returns a target. */
@@ -149,9 +160,10 @@ export class TargetSearch {
       request.endsAt ??= now + this.patienceMs(now - request.askedAt, request.frame.step);
     const isAnswered = ![...request.answers.values()].some(isOpen);
     const waitMs = isAnswered ? this.#pauseMs : request.frame.step + SILENCE_MS;
-    const endsAt = request.endsAt ?? request.askedAt + waitMs;
-    if (best !== undefined && (isAnswered || now >= endsAt) && !this.#lacksSigners(request, offers, best))
-      return this.#choose(request, best);
+    const graceMs = best === undefined ? 0 : this.#graceMs(request, signersOf(offers, best));
+    const endsAt = (request.endsAt ?? request.askedAt + waitMs) + graceMs;
+    const isDue = (isAnswered && graceMs === 0) || now >= endsAt;
+    if (best !== undefined && isDue && !this.#lacksSigners(request, offers, best)) return this.#choose(request, best);
     if (now < endsAt) this.wakeAt = endsAt;
     else {
       const unfit = request.offerers.length > 0 ? "unfit" : "no-offer";
@@ -189,7 +201,7 @@ export class TargetSearch {
     if (request?.frame.id !== answer.id || offers === undefined || offers === "refused") return false;
     const { answers, checks, chosen, offerers } = request;
     const count = (checks.get(from) ?? 0) + 1;
-    if ((chosen !== undefined && offers.length > 0) || count > CHECKS_MAX) return false;
+    if (offers.some(({ name }) => name === chosen?.name) || count > CHECKS_MAX) return false;
     checks.set(from, count);
     const offer = answer.kind === NO_TARGET ? "refused" : this.#check(from, answer, request);
     if (offer === "refused") {
@@ -204,13 +216,22 @@ export class TargetSearch {
   /** The last link may have lost the choice. */
   linkUp(member: MemberNumber): void {
     const offers = this.#request?.answers.get(member);
-    if (this.#request?.chosen !== undefined && offers !== undefined && offers !== "refused" && !isOpen(offers))
+    if (this.#request?.chosen !== undefined && offers !== undefined && offers !== "refused")
       this.#announceChoice(member);
   }
 
   linkDown(member: MemberNumber): void {
-    const request = this.#request;
-    if (request?.chosen === undefined || isOpen(request.answers.get(member))) request?.answers.delete(member);
+    const { answers, chosen } = this.#request ?? {};
+    const offers = answers?.get(member);
+    // Without the link, a member offers no further state. So it is asked again, unless the choice has settled its part.
+    const isSettled =
+      chosen !== undefined && (offers === "refused" || offers?.some(({ name }) => name === chosen.name));
+    if (isSettled !== true) answers?.delete(member);
+  }
+
+  /** A copy has failed, and has lost these sources. */
+  suspect(members: readonly MemberNumber[]): void {
+    this.#suspects.push(members);
   }
 
   /** Makes it more likely that all honest members pin the same state, and that the search awaits them. */
@@ -228,8 +249,10 @@ export class TargetSearch {
     this.wakeAt = Number.POSITIVE_INFINITY;
   }
 
+  /** A copy is complete. The next search begins with the shortest step, and without suspects. */
   narrow(): void {
     this.#step = STEP_MIN;
+    this.#suspects = [];
   }
 
   /** How long slower members are awaited. A member that is behind is idle, and so answers first. */
@@ -309,8 +332,8 @@ export class TargetSearch {
   }
 
   /**
-   * Of the proven offers: one that an honest member has held since an earlier request, or else the newest one that needs no
-   * Byzantine source, or else the newest one.
+   * Of the proven offers: one that an honest member has held since an earlier request. Otherwise the newest one that needs no
+   * Byzantine source, then the newest one that needs no suspect, and then the newest one.
    */
   #best({ epoch, frame }: Request, offers: readonly Signed[]): Offer | undefined {
     const held = offers.filter(([, { isHeld }]) => isHeld);
@@ -321,22 +344,35 @@ export class TargetSearch {
       .sort((left, right) => right.claim.last - left.claim.last);
     return (
       proven.find((offer) => frame.resumes && this.isHonest(epoch, signersOf(held, offer))) ??
-      proven.find((offer) => hasHonestProof(epoch, signersOf(offers, offer))) ??
+      proven.find((offer) => this.hasHonestProof(epoch, signersOf(offers, offer))) ??
+      proven.find((offer) => this.#needsNoSuspect(epoch, signersOf(offers, offer))) ??
       proven[0]
     );
+  }
+
+  #needsNoSuspect(epoch: Epoch, members: readonly MemberNumber[]): boolean {
+    const isTrusted = (member: MemberNumber): boolean => !this.#suspects.some((lost) => lost.includes(member));
+    return this.isHonest(epoch, members.filter(isTrusted));
+  }
+
+  /** How much longer the search waits for the other members if these signers need a suspect. It grows with each failed copy. */
+  #graceMs({ answers, epoch, frame }: Request, signers: readonly MemberNumber[]): Millis {
+    if (this.hasHonestProof(epoch, signers) || this.#needsNoSuspect(epoch, signers)) return 0;
+    const willing = [...answers].flatMap(([member, answer]) => (answer === "refused" ? [] : member));
+    return this.#needsNoSuspect(epoch, willing) ? this.#suspects.length * frame.step : 0;
   }
 
   /** Whether a Byzantine signer could delay each page of this offer, and a later offer may find more signers. */
   #lacksSigners({ epoch, frame }: Request, offers: readonly Signed[], offer: Offer): boolean {
     if (frame.resumes || frame.step >= FEW_SIGNERS_STEP || !this.hasHonestOffers) return false;
-    return !hasHonestProof(epoch, signersOf(offers, offer));
+    return !this.hasHonestProof(epoch, signersOf(offers, offer));
   }
 
   #choose(request: Request, offer: Offer): Target {
     request.chosen = offer;
     this.problem = undefined;
     const sources = [...request.answers]
-      .filter(([member, answer]) => answer !== "refused" && !isOpen(answer) && this.#announceChoice(member))
+      .filter(([member, answer]) => answer !== "refused" && this.#announceChoice(member))
       .map(([member]) => member)
       .sort((left, right) => left - right);
     return {
@@ -348,12 +384,16 @@ export class TargetSearch {
     };
   }
 
-  /** Names the chosen state to a member that has offered it, and releases any other member. Returns whether the member is a source. */
+  /**
+   * Names the chosen state to a member that has offered it, and releases a member that has passed it. Any other member may still
+   * offer that state. Returns whether the member is a source.
+   */
   #announceChoice(member: MemberNumber): boolean {
     const { answers, chosen, frame } = this.#request!;
-    const isSource = (answers.get(member) as Offer[]).some(({ name }) => name === chosen!.name);
+    const offers = answers.get(member) as Offer[];
+    const isSource = offers.some(({ name }) => name === chosen!.name);
     if (isSource) this.#ports.send(member, { kind: CHOICE, id: frame.id, last: chosen!.claim.last });
-    else this.#release(member, false);
+    else if (offers.some(({ claim }) => claim.last >= chosen!.claim.last)) this.#release(member, false);
     return isSource;
   }
 
@@ -368,7 +408,3 @@ const isOpen = (answer: readonly Offer[] | "refused" | undefined): boolean => an
 
 const signersOf = (offers: readonly Signed[], { name }: Offer): readonly MemberNumber[] =>
   offers.flatMap(([member, other]) => (other.name === name ? member : []));
-
-/** Whether the honest ones among these members can prove a target without any other member. */
-const hasHonestProof = (epoch: Epoch, members: readonly MemberNumber[]): boolean =>
-  stakeOf(epoch, members) > 2 * epoch.fault.byzantine;

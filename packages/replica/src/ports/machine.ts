@@ -31,6 +31,8 @@ export interface MachineOptions {
 
 /** Above this size of the changes that are not in the file, later commits wait. */
 const WAITING_BYTES_MAX = 24 * 1024 * 1024;
+/** A start applies all commits since the last flush at once, under its marker. Only a replay after a lost state has more. */
+const STARTING_BYTES_MAX = 4 * WAITING_BYTES_MAX;
 
 export interface ReplicaHooks extends MachineHooks<Reply> {
   /** The log has been read. */
@@ -59,7 +61,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     },
     close: () => marker.close(),
     now: clock.monotonic,
-    isFull: () => !isStarting && store.overlayBytes > WAITING_BYTES_MAX,
+    isFull: () => store.overlayBytes > (isStarting ? STARTING_BYTES_MAX : WAITING_BYTES_MAX),
     begin(index) {
       if (isStarting) marker.write(String(index));
       // A write for each unit is slow, so only the commit that has ended the last start gets them.

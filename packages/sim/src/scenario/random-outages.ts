@@ -57,7 +57,7 @@ export function randomOutageScenario(seed: number | string): Scenario {
       { kind: "even", from: 0.5, to: 2 },
     ] as const),
     noticeMs: [20, 200],
-    disk: { ...disk, segmentRecords: rng.pick([1, 200]) },
+    disk: { ...disk, segmentRecords: rng.pick([1, 200]), unflushedMax: rng.fork("flush").pick([100, 400, 10_000]) },
     workload: { ...DEFAULT_WORKLOAD, clients: 2, keys: 2, thinkMs: 100 },
     adversaries: { members: attacker, behaviours: rng.shuffle(BEHAVIOURS).slice(0, 2) },
     faults: inOrder([...others, { at: leavesAt, fault: { verb: "crash", member: away, power: rng.chance(0.5) } }]),

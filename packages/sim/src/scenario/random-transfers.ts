@@ -3,6 +3,7 @@
 import { type AuthorIndex, decodeEnd, type Millis } from "@quorate/core";
 import { TARGET_REQUEST } from "@quorate/engine/internals";
 import type { Behaviour } from "../adversary/adversary.ts";
+import { COSIGNER_RACE, cosign, randomCosignPlan } from "../adversary/cosigner.ts";
 import { randomRace } from "../adversary/racer.ts";
 import { endlessState } from "../adversary/scripted-source.ts";
 import type { Fault, TimedFault } from "../fault/fault.ts";
@@ -152,14 +153,18 @@ function needed(rng: Rng): Partial<Scenario> {
   const ending = randomEnding({ faulty: [faulty], idleShare: 0.2, flushEveryMs: 400 }, rng);
   const race = { ...randomRace(MEMBERS, rng), ...(rng.chance(0.6) && { triggers: [TARGET_REQUEST], early: [early] }) };
   const fates = rng.chance(0.7) ? [{ member: faulty, fate: "racing" } as const] : ending.fates;
+  const plan = rng.fork("cosigner").chance(0.3) ? randomCosignPlan(rng.fork("plan")) : undefined;
   const load = { keys: rng.pick([5, 50]), valueBytes: rng.pick([10, 500]), everyMs: 25 };
   return {
     fault: { crash: 0, byzantine: 1 },
     faults: [{ at: FILLED_MS, fault: { verb: "crash", member: AWAY, power: false } }],
     chaosMs: [2_500, 20_000],
     rounds: 80,
-    ending: { ...ending, fates, race },
-    script: (run) => writeUntilCaughtUp(run, load),
+    ending: { ...ending, fates, race: plan === undefined ? race : COSIGNER_RACE },
+    script(run) {
+      writeUntilCaughtUp(run, load);
+      if (plan !== undefined && fates[0]!.fate === "racing") cosign(run.world, faulty, AWAY, plan);
+    },
   };
 }
 

@@ -13,6 +13,8 @@ export interface DiskModel {
   readonly syncTailMs: Millis;
   /** Time from a commit until the state is written. */
   readonly flushEveryMs: Millis;
+  /** If this many commits are not on the disk, later ones wait for a flush. Default: no limit. */
+  readonly unflushedMax?: number;
   /** The log removes only whole segments of so many records. Default: 1. */
   readonly segmentRecords?: number;
 }

@@ -100,6 +100,8 @@ class Crash extends Error {
 const TURN_MS = 0.03;
 /** A timer that fires a little early is set again. */
 const TIMER_STEP_MS = 0.001;
+/** No flush can end during one call of the process. With more attempts to apply a commit, that call would never return. */
+const REFUSALS_MAX = 10_000;
 
 export class Replica implements Endpoint {
   readonly self: AuthorIndex;
@@ -128,6 +130,8 @@ export class Replica implements Endpoint {
   #statesTaken = 0;
   #stateWritten = 0;
   #takesClients = true;
+  /** How often the machine was full in the present call of the process. */
+  #refusals = 0;
   /** The build for the next start. */
   levelMax: Level = LEVEL_MAX;
   /** The settings for the next start. */
@@ -369,6 +373,7 @@ export class Replica implements Endpoint {
         adaptMachine(this.machine, {
           refused: (cause) => observer.refused?.(this, cause),
           leftover: () => disk.leftover(),
+          isFull: () => this.#isFull(),
           committed: (commit) => {
             this.#act();
             trace.add(EVENT.commit, self, commit.index, commit.blocks.length);
@@ -463,6 +468,13 @@ export class Replica implements Endpoint {
     }
   }
 
+  #isFull(): boolean {
+    const { model, state } = this.disk;
+    const isFull = this.index - (state?.index ?? 0) >= (model.unflushedMax ?? Number.POSITIVE_INFINITY);
+    invariant(!isFull || ++this.#refusals < REFUSALS_MAX, "the process waits for a flush in a loop");
+    return isFull;
+  }
+
   #flushLater(): void {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
@@ -516,6 +528,7 @@ export class Replica implements Endpoint {
       return;
     }
     this.#depth = 1;
+    this.#refusals = 0;
     try {
       run();
     } catch (error) {

@@ -40,6 +40,7 @@ export interface StateObserver {
   refused(cause: unknown): void;
   leftover(): StateSnapshot | undefined;
   flush(): void;
+  isFull(): boolean;
 }
 
 const groupOf = ({ aheadMs, author, payload, round, time }: CommittedBlock): AppliedBlock => ({
@@ -66,6 +67,7 @@ export function adaptMachine(machine: Machine, observer: Partial<StateObserver>)
         index,
         blocks.reduce((count, block) => count + block.commands, 0),
       ),
+    isFull: () => observer.isFull?.() === true,
     flush: () => observer.flush?.(),
     restored: (index, digest) => observer.restored?.(index, digest),
     restoreFailed: (_, cause) => observer.refused?.(cause),

@@ -70,8 +70,8 @@ export const ENVIRONMENT = {
   // With this option, a failed transaction rejects a promise that no caller can handle.
   eventTurnBatching: false,
   maxDbs: 4,
-  // Each open snapshot may hold one: those of backups, and one for each replica that copies the state.
-  maxReaders: 512,
+  // Each open snapshot may hold one: those of backups, and a few for each replica that asks for the state.
+  maxReaders: 1024,
   keyEncoding: "ordered-binary",
   encoding: "json",
 } as const;

@@ -1,10 +1,12 @@
 // A member needs a snapshot, and the quorum needs that member.
 import type { AuthorIndex, Millis } from "@quorate/core";
 import { TARGET_REQUEST } from "@quorate/engine/internals";
+import { COSIGNER_RACE, cosign } from "../../adversary/cosigner.ts";
 import { FOR_EVER } from "../../adversary/racer.ts";
 import type { Ending } from "../../fault/ending.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { FAST_DISK } from "../../world/disk.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectMarks, expectNote, expectThat, keepWriting, when } from "./expect.ts";
 
@@ -91,7 +93,8 @@ function onMark(run: ScenarioRun, mark: string, then: () => void): void {
 const racedOffers = outage(
   {
     name: "raced-offers",
-    about: "a member times its frames so that each request finds the honest members at different commits: they still agree",
+    about:
+      "a member times its frames so that each request finds the honest members at different commits: they still agree",
     ...BYZANTINE,
   },
   D,
@@ -116,6 +119,114 @@ const idleSource = outage(
   },
 );
 
+const cosignedOffer = outage(
+  {
+    name: "cosigned-offer",
+    about: "a member signs the state that only one honest member has offered, and supplies nothing: one copy suffices",
+    ...BYZANTINE,
+    delays: { kind: "even", from: 5, to: 15 },
+    script(run) {
+      cosign(run.world, B, D, { inventsBelowStep: 512, signs: "newest" });
+      const write = (): void => {
+        run.submit(A, ["SET", "slow", run.clients.unique()]);
+        if (run.probes?.isDone !== true) run.after(400, write);
+      };
+      write();
+    },
+    check: (run) => [...expectMarks(run, "snapshot-restored", 1), ...expectMarks(run, "snapshot-abandoned", 0, 0)],
+  },
+  D,
+  { fates: [{ member: B, fate: "racing" }], race: COSIGNER_RACE, progressMs: 20_000 },
+);
+
+const RETURN_MS: Millis = WRITES_MS + 20_000;
+
+const sourceStartsLate = outage(
+  {
+    name: "source-starts-during-request",
+    about: "a request stays open, and a source gets it before it has read its log: it offers its state with the point",
+    ...BYZANTINE,
+    delays: { kind: "constant", ms: 1 },
+    disk: { ...FAST_DISK, syncMs: 5 },
+    chaosMs: [RETURN_MS, RETURN_MS],
+    script(run) {
+      cosign(run.world, B, D, { inventsBelowStep: Number.POSITIVE_INFINITY, signs: "none" });
+      run.after(WRITES_MS + 500, () => {
+        run.world.replicas[C]!.crash();
+        run.world.replicas[D]!.start();
+      });
+    },
+  },
+  D,
+  { fates: [{ member: B, fate: "silent" }] },
+);
+
+/** The head of B is old for D, so each source reads the large blocks from the horizon of D on, which D has already. */
+const longScan = defineScenario({
+  name: "source-reads-known-blocks",
+  about: "the sources must read their logs for seconds before the first useful block: the quorum still gets its member",
+  ...BYZANTINE,
+  rules: { gcDepth: 64, weakDepth: 32 },
+  tuning: { answerBytesPerSecond: 1024 * 1024, bulkBytesMax: 20_000 },
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  noticeMs: [20, 50],
+  faults: [
+    { at: 0, fault: { verb: "crash", member: B, power: false } },
+    { at: 2_500, fault: { verb: "crash", member: D, power: false } },
+    { at: 2_500, fault: { verb: "restart", member: B } },
+  ],
+  chaosMs: [12_000, 12_000],
+  ending: { fates: [{ member: B, fate: "down" }], progressMs: 20_000 },
+  script(run) {
+    const write = (): void => {
+      const value = run.world.replicas[B]!.isUp ? "" : "v".repeat(60_000);
+      run.submit(A, ["SET", "load", `${run.clients.unique()}${value}`], () => run.mustAnswer || write());
+    };
+    write();
+  },
+});
+
+const replayAfterSnapshot = outage(
+  {
+    name: "replay-after-snapshot",
+    about: "a member has lost its state, and takes a snapshot that is far behind its log: it flushes during the replay",
+    rules: {},
+    disk: { ...FAST_DISK, unflushedMax: 8 },
+    faults: [
+      { at: 0, fault: { verb: "change", change: "stake", member: B } },
+      { at: 500, fault: { verb: "crash", member: C, power: false } },
+      { at: WRITES_MS + 100, fault: { verb: "crash", member: B, power: false } },
+    ],
+    script: (run) =>
+      run.after(WRITES_MS + 100, () => {
+        const [first, , third] = run.world.replicas;
+        first!.crash();
+        first!.disk.loseState();
+        for (const replica of [third!, first!]) replica.start();
+      }),
+    check: (run) => expectMarks(run, "follower-snapshot-restored", 1),
+  },
+  C,
+  { fates: [] },
+);
+
+const lostEndsAndState = defineScenario({
+  name: "lost-ends-and-state",
+  about: "a member has only its log, which has deleted the first epoch: it waits for the End, and takes a snapshot",
+  rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+  faults: [{ at: 100, fault: { verb: "change", change: "stake", member: A } }],
+  ending: { fates: [], progressMs: PROGRESS_MS },
+  script: (run) =>
+    run.after(1_800, () => {
+      const replica = run.world.replicas[C]!;
+      replica.crash();
+      replica.disk.loseState();
+      replica.disk.ends = [];
+      replica.start();
+    }),
+  check: (run) => expectMarks(run, "state-behind-log", 1),
+});
+
 const twoCorruptStates = defineScenario({
   name: "two-corrupt-states",
   about: "two members of three lose their states and keep their logs: each takes a snapshot, and needs no recovery",
@@ -136,7 +247,8 @@ const twoCorruptStates = defineScenario({
 const noUsableSnapshot = outage(
   {
     name: "no-usable-snapshot",
-    about: "a member has lost its state, and reaches only a member that is far behind: it reports why it has no snapshot",
+    about:
+      "a member has lost its state, and reaches only a member that is far behind: it reports why it has no snapshot",
     chaosMs: [WRITES_MS + 8_000, WRITES_MS + 8_000],
     script(run) {
       const [first, second, third] = run.world.replicas;
@@ -172,6 +284,11 @@ export const OUTAGES: readonly Scenario[] = [
   outageAfterRestore,
   racedOffers,
   idleSource,
+  cosignedOffer,
+  sourceStartsLate,
+  longScan,
+  replayAfterSnapshot,
+  lostEndsAndState,
   twoCorruptStates,
   noUsableSnapshot,
 ];

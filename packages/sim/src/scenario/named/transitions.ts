@@ -295,7 +295,8 @@ const longPause = defineScenario({
 
 const founderLosesPower = defineScenario({
   name: "founder-loses-power",
-  about: "a founder has applied a commit, and loses power before it has synced a block: it has written no state, and needs no recovery",
+  about:
+    "a founder has applied a commit, and loses power before it has synced a block: it has written no state, and needs no recovery",
   workload: NO_CLIENTS,
   faults: [
     { at: 0, fault: { verb: "slow", member: C, factor: 1, turnMs: 0, syncMs: 5_000, forMs: 500 } },

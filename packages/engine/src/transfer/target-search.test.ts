@@ -1,0 +1,73 @@
+import { expect, it } from "vitest";
+import { CHOICE, type Frame, RELEASE, STEP_MAX, TARGET, TARGET_REQUEST } from "../epochs/frames.ts";
+import { type SearchPorts, TargetSearch } from "./target-search.ts";
+
+const [A, B, C] = [0, 1, 2];
+const NEED = { indexMin: 1, needsPoint: true };
+const BYTE = Uint8Array.of(1);
+
+/** Member 3 of four searches at the longest step. One member may be Byzantine. */
+function searchOf(suspects: readonly number[] = []) {
+  const members = [A, B, C, 3].map((number) => ({ number, stake: 1, publicKey: BYTE }));
+  const sent: (readonly [number, Frame])[] = [];
+  const search = new TargetSearch({
+    ends: { epoch: { epoch: 0, start: 0, members, fault: { crash: 0, byzantine: 1 } } },
+    keys: { hash: (bytes: Uint8Array) => bytes, verify: () => true },
+    mark() {},
+    sources: () => [A, B, C],
+    send: (to: number, frame: Frame) => sent.push([to, frame]),
+  } as unknown as SearchPorts);
+  for (let step = 1; step < STEP_MAX; step *= 2) search.widen();
+  if (suspects.length > 0) search.suspect(suspects);
+  search.run(0, NEED);
+  const offer = (from: number, last: number): boolean => {
+    const claim = { first: 0, last, bytes: 0, digest: "00", point: BYTE };
+    return search.received(from, { kind: TARGET, id: 1, claim, isHeld: false, signature: BYTE });
+  };
+  const kindsTo = (member: number) => sent.flatMap(([to, { kind }]) => (to === member ? kind : []));
+  return { search, sent, offer, kindsTo };
+}
+
+it("a member that offers the chosen state later becomes a source, and one that passes it is released", () => {
+  for (const [later, isSource, kind] of [[11, true, CHOICE] as const, [12, false, RELEASE] as const]) {
+    const { kindsTo, offer, search } = searchOf();
+    for (const member of [A, B, C]) offer(member, member === C ? 10 : 11);
+    expect(search.run(1, NEED)?.sources).toEqual([A, B]);
+    expect(kindsTo(C)).toEqual([TARGET_REQUEST]);
+    expect([offer(C, later), kindsTo(C)]).toEqual([isSource, [TARGET_REQUEST, kind]]);
+  }
+});
+
+it("the search waits for a state that needs no suspect, although a suspect signs a newer one", () => {
+  const { offer, search } = searchOf([B]);
+  for (const member of [A, B, C]) offer(member, member === C ? 10 : 11);
+  expect(search.run(1, NEED)).toBeUndefined();
+  for (const member of [A, C]) offer(member, 12);
+  for (const member of [A, B]) offer(member, 13);
+  expect(search.run(2, NEED)).toMatchObject({ claim: { last: 12 }, sources: [A, C] });
+});
+
+it("the search uses a suspect if the other members prove no state", () => {
+  const { offer, search } = searchOf([B]);
+  for (const member of [A, B, C]) offer(member, member === C ? 10 : 11);
+  expect(search.run(1, NEED)).toBeUndefined();
+  expect(search.run(search.wakeAt, NEED)?.sources).toEqual([A, B]);
+});
+
+it("the search does not choose a state that its sources may close before the choice arrives", () => {
+  const { offer, search } = searchOf();
+  for (const last of [10, 11, 12, 13]) for (const member of [A, C]) offer(member, last);
+  offer(B, 11);
+  expect(search.run(1, NEED)).toMatchObject({ claim: { last: 13 }, sources: [A, C] });
+});
+
+it("a request at the longest step stays open while the offers differ, and the search reports that", () => {
+  const { offer, search, sent } = searchOf();
+  for (const member of [A, B, C]) offer(member, 10 + member);
+  search.run(1, NEED);
+  const now = search.wakeAt;
+  expect([search.run(now, NEED), search.problem?.why]).toEqual([undefined, "different"]);
+  expect(sent.map(([, frame]) => frame)).toMatchObject(new Array(6).fill({ kind: TARGET_REQUEST, id: 1 }));
+  offer(A, 12);
+  expect(search.run(now + 1, NEED)?.sources).toEqual([A, C]);
+});

@@ -1,0 +1,74 @@
+// A Byzantine member that signs true states of honest members, and then supplies nothing.
+//
+// It sees the offers of the honest members, and answers last. So it decides when the receiver has all answers, and which state has
+// enough signers at that moment.
+import type { AuthorIndex } from "@quorate/core";
+import {
+  type Claim,
+  decodeFrame,
+  encodeFrame,
+  isSupervisorFrame,
+  OFFERS_MAX,
+  TARGET,
+  TARGET_REQUEST,
+  targetStatement,
+} from "@quorate/engine/internals";
+import type { Rng } from "../rng.ts";
+import { toyKey, toyKeys } from "../world/toy-crypto.ts";
+import type { World } from "../world/world.ts";
+import type { RacePlan } from "./racer.ts";
+
+export interface CosignPlan {
+  /** For a request with a shorter step, the member signs an invented state, so that the receiver lengthens its step. */
+  readonly inventsBelowStep: number;
+  /**
+   * - `newest`: the first state that only one honest member has offered, after each of them has answered.
+   * - `oldest`: the state that the honest members close next.
+   * - `none`: no true state.
+   */
+  readonly signs: "newest" | "oldest" | "none";
+}
+
+/** Otherwise the member takes part at once, so the log goes on. */
+export const COSIGNER_RACE: RacePlan = { triggers: [], early: [], passesProposals: true, waitMsMax: [5, 5] };
+
+const INVENTED: Claim = { first: 0, last: 2 ** 30, bytes: 0, digest: "00", point: Uint8Array.of(0) };
+
+export function randomCosignPlan(rng: Rng): CosignPlan {
+  return { inventsBelowStep: rng.pick([0, 512, 512, 1_024]), signs: rng.pick(["newest", "newest", "oldest", "none"]) };
+}
+
+export function cosign(
+  { events, network, replicas }: World,
+  self: AuthorIndex,
+  to: AuthorIndex,
+  plan: CosignPlan,
+): void {
+  const key = toyKey(self, 0);
+  const keys = toyKeys([key]);
+  const offers = new Map<AuthorIndex, Claim[]>();
+  let openId: number | undefined;
+  const answer = (id: number, claim: Claim): void => {
+    const signature = keys.sign(key, targetStatement(keys, 0, claim, id));
+    openId = undefined;
+    events.after(0, () =>
+      replicas[to]!.receive(self, encodeFrame({ kind: TARGET, id, claim, isHeld: false, signature })),
+    );
+  };
+  network.tamper = (bytes, from, receiver) => {
+    if (from === self && receiver === to && isSupervisorFrame(bytes)) return undefined;
+    const frame = bytes[0] === TARGET_REQUEST || bytes[0] === TARGET ? decodeFrame(bytes) : undefined;
+    if (frame?.kind === TARGET_REQUEST && from === to && receiver === self) {
+      offers.clear();
+      openId = frame.id;
+      if (frame.step < plan.inventsBelowStep) answer(frame.id, INVENTED);
+    } else if (frame?.kind === TARGET && receiver === to && frame.id === openId) {
+      const own = [...(offers.get(from) ?? []), frame.claim];
+      offers.set(from, own);
+      const isAlone = [...offers].every(([other, claims]) => other === from || claims.at(-1)!.last < frame.claim.last);
+      if (plan.signs === "newest" && offers.size > 1 && isAlone) answer(frame.id, frame.claim);
+      if (plan.signs === "oldest" && own.length > OFFERS_MAX) answer(frame.id, own.at(-OFFERS_MAX)!);
+    }
+    return bytes;
+  };
+}
