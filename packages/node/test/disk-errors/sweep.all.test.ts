@@ -65,12 +65,13 @@ describe.runIf(CAN_INJECT)(
       // If Node.js or LMDB used other functions of the C library, the sweep would miss their calls.
       for (const kind of ["write", "sync"]) expect(swept.some((call) => call.name.startsWith(`${kind} `))).toBe(true);
       const failed: string[] = [];
-      const counts = { exited: 0, continued: 0, "not reached": 0 };
+      const counts = { exited: 0, continued: [] as string[], "not reached": 0 };
       for (const fault of choose(faultsOf(swept), name)) {
         try {
           const { calls, status } = await attempt(scenario, fault);
-          counts[status !== 0 ? "exited" : calls.some(({ result }) => result !== "ok") ? "continued" : "not reached"] +=
-            1;
+          if (status !== 0) counts.exited += 1;
+          else if (calls.every(({ result }) => result === "ok")) counts["not reached"] += 1;
+          else counts.continued.push(nameOf(fault));
         } catch (error) {
           failed.push(nameOf(fault));
           console.error(`${name}: ${nameOf(fault)}: ${String(error)}`);

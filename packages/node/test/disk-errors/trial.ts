@@ -175,7 +175,7 @@ export async function serve(words: readonly string[]): Promise<() => Promise<str
   atEnd(stop);
   let code: number | undefined;
   void replica.code.then((ended) => (code = ended));
-  const isReady = (): boolean => replica.messages.some(({ kind }) => kind === "ready");
+  const isReady = (): boolean => replica.messages.some((message) => "kind" in message && message.kind === "ready");
   await waitUntil(
     () => code !== undefined || isReady(),
     () => `a ready replica:\n${replica.output.stderr}`,
