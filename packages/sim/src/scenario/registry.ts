@@ -21,6 +21,8 @@ import { PARTIAL_COPIES } from "./named/partial-copies.ts";
 import { RECEIPTS } from "./named/receipts.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
 import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
+import { STALLS } from "./named/stalls.ts";
+import { STOLEN_KEYS } from "./named/stolen-keys.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { randomOutageScenario } from "./random-outages.ts";
@@ -45,6 +47,8 @@ export const SCENARIOS: readonly Scenario[] = [
   ...TRANSITIONS,
   ...EPOCHS,
   ...REMOVED_KEYS,
+  ...STOLEN_KEYS,
+  ...STALLS,
   ...FALSE_STATES,
   ...OLD_SNAPSHOTS,
   ...LONE_SOURCES,
