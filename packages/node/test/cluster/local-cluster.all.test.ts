@@ -137,10 +137,11 @@ describe("a cluster of three", () => {
     for (let place = at; place !== -1; place = bytes.indexOf(value, place + 1)) bytes[place]! ^= 1;
     writeFileSync(file, bytes);
     const back = await made.start(0, { bootId: "another" });
-    expect(await read(back, "GET treasure")).toMatchObject({ kind: "refused", reason: "recovering" });
+    expect(readdirSync(join(directory, "r1"))).toContain(`corrupt-${state}`);
+    expect(back.usersRevision).toBeUndefined();
     await made.ready();
     expect(valueIn(await read(back, "GET treasure"))).toBe(value);
-    expect(back.status().replica.incarnation).toBe(2);
+    expect(back.status().replica.incarnation).toBe(1);
   });
 
   it("answers every pending command once when it closes", async () => {

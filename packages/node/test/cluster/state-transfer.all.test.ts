@@ -57,9 +57,9 @@ class Content {
   }
 }
 
-/** Whether the member has reclaimed its first segment. */
-const hasReclaimed = (cluster: LocalCluster, index: number): boolean =>
-  !readdirSync(join(cluster.directoryOf(index), "log-1")).includes("0000000001.log");
+/** The number of the oldest segment that the member has not reclaimed. */
+const oldestSegment = (cluster: LocalCluster, index: number): number =>
+  Number.parseInt(readdirSync(join(cluster.directoryOf(index), "log-1")).sort()[0]!, 10);
 
 describe.each([
   { name: "a cluster of three", replicas: 3, byzantine: 0 },
@@ -99,7 +99,11 @@ describe.each([
     for (let times = 0; times < 5; times++) await content.write(cluster.replicas.map((_, at) => cluster.replica(at)));
     await cluster.kill(away);
     const others = cluster.replicas.flatMap((replica) => (replica === undefined ? [] : [replica]));
-    while (!others.every((_, index) => hasReclaimed(cluster, index))) await content.write(others);
+    const reclaim = async (segments: number): Promise<void> => {
+      const wanted = others.map((_, index) => oldestSegment(cluster, index) + segments);
+      while (wanted.some((oldest, index) => oldestSegment(cluster, index) < oldest)) await content.write(others);
+    };
+    await reclaim(1);
 
     const powerless = (): void => {
       disk.losePower(() => 0, cluster.directoryOf(away));
@@ -118,6 +122,8 @@ describe.each([
     onPiece = () => undefined;
     // After the restore: at once, while the records are written, and when they are durable.
     for (const turns of [0, 1, 4, 30]) {
+      // The member can continue from the state of the last turn, until the others have deleted the blocks after it.
+      if (turns > 0) await reclaim(3);
       onRestored = () => {
         let left = turns;
         const wait = (): void => {
