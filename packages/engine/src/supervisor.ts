@@ -27,6 +27,7 @@ import {
   commitOf,
   cryptoOf,
   firstRoundOf,
+  hasRunAfter,
   linksOf,
   logOf,
   loopOf,
@@ -345,8 +346,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const limits = { gcDepth: this.#options.rules.gcDepth, members: epoch.members.length };
     this.#resumableIndex = oldestResumable(recordsOf(epoch, this.#records), log, limits);
     const { index, membership } = this.#history;
-    if (index >= this.#resumableIndex || membership.epoch > epoch.epoch || this.isStateDiscarded) return;
-    this.#mark("state-behind-log", { commit: index, needed: this.#resumableIndex });
+    const lacksCheckpoint = index < this.#resumableIndex && membership.epoch <= epoch.epoch;
+    // A runtime starts only when the first state of its epoch is durable. So a state of an earlier epoch is an old copy.
+    if (!(lacksCheckpoint || hasRunAfter(membership, this.#records)) || this.isStateDiscarded) return;
+    this.#mark("state-behind-log", { commit: index, needed: Math.max(this.#resumableIndex, epoch.start) });
     this.#follower.discardState();
   }
 

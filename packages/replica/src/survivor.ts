@@ -95,7 +95,7 @@ export async function replayStopped(
     const hash = (bytes: Uint8Array): Uint8Array => sha256(concatBytes([genesisHash, bytes]));
     const { first } = clusterOf(options);
     const replayed = replayLog({ first, rules: rulesOf(genesis), hash, machine: adapter, records, ends });
-    if (replayed.hasUnread) problems.push(`${path} has records of later epochs, which cannot be applied`);
+    if (replayed.hasUnread) problems.push(`${path} has later records, which cannot be applied to this state`);
     return { ...replayed, isDiverged: divergenceIn(records) !== undefined };
   } catch (cause) {
     if (applying === undefined || (cause instanceof Error && "code" in cause)) throw cause;

@@ -19,6 +19,11 @@ export function recordsAfter({ epoch }: Epoch, records: readonly LogRecord[]): r
   return records.filter(({ round }) => round > (epoch + 1) * EPOCH_ROUNDS);
 }
 
+/** Whether a runtime of a later epoch has written one of these records. */
+export function hasRunAfter(epoch: Epoch, records: readonly LogRecord[]): boolean {
+  return recordsAfter(epoch, records).some(({ round }) => round % EPOCH_ROUNDS > 0);
+}
+
 /** The round of the supervisor's record for an epoch. It precedes all rounds of the epoch's runtime. */
 export function firstRoundOf({ epoch }: Pick<Epoch, "epoch">): Round {
   return epoch * EPOCH_ROUNDS;

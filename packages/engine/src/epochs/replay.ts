@@ -4,6 +4,7 @@
 // undecided in the log although their commands were acknowledged. The replay applies them too.
 import { type CommitIndex, createCommittee, decodeEnd, type End, type Epoch, invariant } from "@quorate/core";
 import { DEFAULT_TUNING, type Rules } from "../options.ts";
+import { decodeCheckpoint } from "../order/checkpoints.ts";
 import type { EngineCommit } from "../order/commit.ts";
 import type { Crypto, Links, Log, LogRecord, Loop, StateMachine } from "../ports.ts";
 import { EngineRuntime } from "../runtime.ts";
@@ -23,7 +24,7 @@ export interface Replayed {
   readonly decided: CommitIndex;
   /** Number of the commands that were applied after it. */
   readonly undecided: number;
-  /** The log has records of epochs that the certificates or the state do not reach. */
+  /** The log has commits or epochs that the certificates or the state do not reach. */
   readonly hasUnread: boolean;
 }
 
@@ -46,10 +47,12 @@ export function replayLog(options: ReplayOptions): Replayed {
   }
   const decided = machine.index;
   for (const commit of undecided) applyWhole(machine, epoch, commit);
+  const isLaterCheckpoint = ({ bytes }: LogRecord): boolean =>
+    (decodeCheckpoint(bytes, epoch.members.length)?.point.index ?? 0) > decided;
   return {
     decided,
     undecided: undecided.flatMap(({ blocks }) => blocks).reduce((sum, { commands }) => sum + commands, 0),
-    hasUnread: recordsAfter(epoch, records).length > 0,
+    hasUnread: recordsAfter(epoch, records).length > 0 || recordsOf(epoch, records).some(isLaterCheckpoint),
   };
 }
 

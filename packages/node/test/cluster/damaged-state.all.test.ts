@@ -143,7 +143,10 @@ it.each([
   },
 );
 
-it("a replica whose state is older than its log reaches does not use the users of that state, and fetches a snapshot", async () => {
+it.each([
+  { age: "older than its log reaches", endsEpoch: false },
+  { age: "of an earlier epoch than its log", endsEpoch: true },
+])("a replica whose state is $age does not use the users of that state, and fetches a snapshot", async ({ endsEpoch }) => {
   const { cluster } = await startCluster({ limits: SHORT_LOG });
   await write(cluster.replica(2), "SET name old");
   await cluster.stop(2);
@@ -152,6 +155,10 @@ it("a replica whose state is older than its log reaches does not use the users o
   await cluster.start(2);
   await write(cluster.replica(0), "SET name new");
   await shortenLogs(cluster);
+  if (endsEpoch) {
+    await write(cluster.replica(0), "MEMBER.SET r1 STAKE 2 FORCE");
+    await waitUntil(async () => replyValue(await write(cluster.replica(2), "SET later 1")) === "OK");
+  }
   for (const member of [2, 1, 0]) await cluster.stop(member);
   cpSync(old, stateFile(cluster, 2));
   const replica = await cluster.start(2);
@@ -184,6 +191,25 @@ it("a replica that waits for a snapshot offers no data to a recovery, and names 
     code: "corruption",
     message: expect.stringContaining("no usable data"),
   });
+});
+
+it("a recovery names a log that its state does not reach", async () => {
+  const { cluster } = await startCluster({ limits: SHORT_LOG, replicas: 1 });
+  await write(cluster.replica(0), "SET name old");
+  await cluster.stop(0);
+  const old = join(temporaryDirectory("state"), "data.mdb");
+  cpSync(stateFile(cluster, 0), old);
+  await cluster.start(0);
+  await cluster.ready();
+  await shortenLogs(cluster);
+  await cluster.stop(0);
+  cpSync(old, stateFile(cluster, 0));
+  const { genesis } = cluster;
+  const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
+  const modules = await allModules(genesis, {});
+  const { problems, store } = await openSurvivor({ directory: cluster.directoryOf(0), genesis, genesisHash: hash, modules });
+  await store.close();
+  expect(problems).toEqual([expect.stringContaining("cannot be applied to this state")]);
 });
 
 it("a member alone rebuilds a corrupt state from its complete log", async () => {

@@ -1,6 +1,6 @@
 import { constants } from "node:os";
 import { expect, it } from "vitest";
-import { CorruptState, deviceError, stateError } from "./storage-error.ts";
+import { CorruptState, deviceError, stateError, stateWriteError } from "./storage-error.ts";
 
 const errorWith = (message: string, fields: object): Error => Object.assign(new Error(message), fields);
 
@@ -24,6 +24,12 @@ it("an error of LMDB counts as corruption only if it describes the content of th
   expect(stateError("read", errorWith("MDB_CORRUPTED: Located page was wrong type", { code: -30796 }))).toBeInstanceOf(
     CorruptState,
   );
+});
+
+it("a failed transaction of LMDB names the state and its repair, and counts as corruption only if LMDB says so", () => {
+  const failed = stateWriteError("/data/state-1", errorWith("MDB_BAD_TXN: Transaction must abort", { code: -30782 }));
+  expect(failed).toMatchObject({ code: "storage-failed", message: expect.stringMatching(/state-1.*move that folder/) });
+  expect(stateWriteError("/data", errorWith("MDB_CORRUPTED", { code: -30796 }))).toBeInstanceOf(CorruptState);
 });
 
 it("an error of a socket is not blamed on the device", () => {

@@ -85,6 +85,19 @@ export function stateError(what: string, cause: unknown): StorageError {
   return error instanceof StorageError ? error : new CorruptState(`${what}: ${String(cause)}`, cause);
 }
 
+/**
+ * Converts an error that writing the state has caused. A write reads pages that no check reads, such as the list of free pages.
+ * Most errors of LMDB then say only that the transaction has failed, and an error of the operating system can be the reason.
+ */
+export function stateWriteError(path: string, cause: unknown): unknown {
+  const what = `write the state in ${path}`;
+  const error = deviceError(what, cause);
+  if (error instanceof StorageError || !String(cause).includes("MDB_")) return error;
+  if (/MDB_(CORRUPTED|PAGE_NOTFOUND)/.test(String(cause))) return new CorruptState(`${what}: ${String(cause)}`, cause);
+  const rebuild = "if the error repeats, move that folder out of the data directory, and the replica rebuilds its state";
+  return new StorageError("storage-failed", `${what}: ${String(cause)}; check the device, then ${RESTART}; ${rebuild}`, cause);
+}
+
 /** Undefined if the error is not one of the operating system about files. */
 function systemErrorName(cause: unknown): string | undefined {
   // The errors of sockets have the same names, and need other advice.
@@ -93,8 +106,9 @@ function systemErrorName(cause: unknown): string | undefined {
   if (typeof code === "string") return /^E[A-Z0-9]+$/.test(code) ? code : undefined;
   // LMDB passes on the number of the operating system. Its own numbers are negative.
   if (typeof code === "number" && code > 0) return getSystemErrorName(-code);
-  // The first of these follows a failed write of the header. The others describe the file of locks.
-  return /MDB_(PANIC|READERS_FULL|LOCK_FAILURE)/.exec(cause.message)?.[0];
+  // The first of these follows a failed write of the header. The last one follows a failed `fstat` at the opening. The others
+  // describe the file of locks.
+  return /MDB_(PANIC|READERS_FULL|LOCK_FAILURE|NOTFOUND)/.exec(cause.message)?.[0];
 }
 
 export function isDiskFull(error: unknown): boolean {

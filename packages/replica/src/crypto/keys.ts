@@ -92,6 +92,8 @@ export function readPrivateKeyNow(path: string): KeyObject {
     }
     if (size > KEY_FILE_BYTES_MAX) throw notAKey(path);
     return parsePrivateKey(path, readFileSync(file, "latin1"));
+  } catch (cause) {
+    throw deviceError(`read the private key ${path}`, cause, "try again");
   } finally {
     closeSync(file);
   }

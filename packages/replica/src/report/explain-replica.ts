@@ -116,7 +116,10 @@ function explainMode(input: ExplainInput): readonly Finding[] {
           severity: status.ready ? "warning" : "critical",
           ...common,
           what: `${replica.name} fetches a snapshot, because it has lost its state, or the other members have deleted the blocks that it missed${status.transfer ? `: ${printTransfer(status.transfer)}` : ""}`,
-          todo: "wait until it has the snapshot; the other members serve clients",
+          todo:
+            down.length === members.length - 1
+              ? `start another member${downNames}; if no other member has a state, stop this one and run quorate recover plan, or restore a backup`
+              : "wait until it has the snapshot; the other members serve clients",
         },
       ];
   }

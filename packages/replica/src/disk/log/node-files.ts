@@ -57,7 +57,8 @@ class NodeFile implements OpenFile {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    close(this.#fd);
+    // A sync has reported each error that matters. Without a callback, an error would end the process.
+    close(this.#fd, () => undefined);
   }
 }
 

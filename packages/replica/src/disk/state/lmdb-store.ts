@@ -24,7 +24,7 @@ import {
   type Write,
 } from "@quorate/machine";
 import { type Database, open, type RootDatabase, type Transaction, TransactionFlags } from "lmdb";
-import { CorruptState, deviceError, onDevice, StorageError } from "../../base/storage-error.ts";
+import { CorruptState, onDevice, StorageError, stateWriteError } from "../../base/storage-error.ts";
 import { syncPath } from "../../base/sync-path.ts";
 import type { Cipher } from "../../crypto/cipher.ts";
 import { encryptedVersion } from "../log/meta.ts";
@@ -677,7 +677,7 @@ export class LmdbStore implements Store {
   /** Returns the first failure. */
   #fail(cause: unknown): unknown {
     if (this.#failure === undefined) {
-      this.#failure = deviceError(`write the state in ${this.#options.path}`, cause);
+      this.#failure = stateWriteError(this.#options.path, cause);
       this.#options.onFailure?.(this.#failure);
     }
     return this.#failure;

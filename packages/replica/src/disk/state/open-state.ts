@@ -85,7 +85,9 @@ export async function openState(
     const digesters = digestersOf(genesis);
     // A later member takes a snapshot of another member instead.
     const isFounder = genesis.members.some(({ publicKey }) => options.keys.owns(publicKey));
-    if (genesis.initialState !== undefined && isFounder && store.index === 0 && store.isEmpty)
+    // A log that has deleted records cannot continue from the first state, which would only look like data of this member.
+    const isLogTrimmed = data.blockLog !== undefined && data.blockLog.find(0) === undefined;
+    if (genesis.initialState !== undefined && isFounder && !isLogTrimmed && store.index === 0 && store.isEmpty)
       await fillState(store, digesters.digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
     const config = configOf(genesis.limits);
