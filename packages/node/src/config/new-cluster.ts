@@ -99,11 +99,7 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
   };
   createCommittee(committee);
   await makeFolders(directory, 0o777);
-  const found = await readdir(directory);
-  if (found.length > 0) {
-    const what = `the directory contains ${found.slice(0, 3).join(", ")}${found.length > 3 ? " and more" : ""}; name a new one with --dir`;
-    throw new ConfigProblems([{ key: "", where: directory, what }]);
-  }
+  await checkEmpty(directory);
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
   const founders = keyed.map(({ isMember, key: { privateKey, publicKey }, name, peer }) => {
     return {
@@ -119,8 +115,7 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
   const users = credentials ? [...credentials.users, ...(options.users ?? [])] : options.users;
   const genesis = newGenesis({ ...committee, operators: options.operators, limits, services, users }, options.backup);
   syncWithParents([directory], REPEAT);
-  // If another command writes to the same directory, one of them fails here, and must not remove the files of the other.
-  await mkdir(join(directory, keyed[0]!.name), { mode: 0o700 });
+  await claim(directory, keyed[0]!.name);
   try {
     for (const member of keyed) await writeMember(member, genesis, options);
     for (const { name, peer } of keyed) await credentials?.writeMember(join(directory, name), peer.host);
@@ -134,6 +129,25 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
     throw error;
   }
   return genesis;
+}
+
+async function checkEmpty(directory: string, except?: string): Promise<void> {
+  const found = (await readdir(directory)).filter((name) => name !== except);
+  if (found.length > 0) {
+    const what = `the directory contains ${found.slice(0, 3).join(", ")}${found.length > 3 ? " and more" : ""}; name a new one with --dir`;
+    throw new ConfigProblems([{ key: "", where: directory, what }]);
+  }
+}
+
+/** Creates the first folder. Of two commands that write to the same directory, at most one gets past this, and may remove files. */
+async function claim(directory: string, name: string): Promise<void> {
+  await mkdir(join(directory, name), { mode: 0o700 });
+  try {
+    await checkEmpty(directory, name);
+  } catch (error) {
+    await rm(join(directory, name), { recursive: true });
+    throw error;
+  }
 }
 
 export const GENESIS_FILE = "genesis.json";

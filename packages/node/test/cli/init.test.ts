@@ -22,6 +22,17 @@ const load = (dir: string, name: string, flags: Record<string, string> = {}) =>
 const THREE = "a=10.0.0.1:9001,b=10.0.0.2:9001,c=c.example:9005";
 
 describe("quorate init", () => {
+  it("removes no file of another init that writes to the same directory", async () => {
+    const dir = join(fresh(), "cluster");
+    const names = ["a", "b"];
+    const runs = await Promise.all(
+      names.map((name) => run("init", "--members", `${name}=10.0.0.1:9001`, "--dir", dir)),
+    );
+    const made = names.filter((_, at) => runs[at]!.code === 0);
+    expect(made.length).toBeLessThan(2);
+    expect(readdirSync(dir).sort()).toEqual(made.flatMap((name) => [name, "genesis.json"]));
+  });
+
   it("writes the size of the largest value to the genesis, and refuses sizes that replicas cannot handle", async () => {
     const dir = join(fresh(), "cluster");
     const init = (mib: string) => run("init", "--members", THREE, "--dir", dir, "--value-mib", mib);

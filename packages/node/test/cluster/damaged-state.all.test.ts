@@ -146,30 +146,33 @@ it.each([
 it.each([
   { age: "older than its log reaches", endsEpoch: false },
   { age: "of an earlier epoch than its log", endsEpoch: true },
-])("a replica whose state is $age does not use the users of that state, and fetches a snapshot", async ({ endsEpoch }) => {
-  const { cluster } = await startCluster({ limits: SHORT_LOG });
-  await write(cluster.replica(2), "SET name old");
-  await cluster.stop(2);
-  const old = join(temporaryDirectory("state"), "data.mdb");
-  cpSync(stateFile(cluster, 2), old);
-  await cluster.start(2);
-  await write(cluster.replica(0), "SET name new");
-  await shortenLogs(cluster);
-  if (endsEpoch) {
-    await write(cluster.replica(0), "MEMBER.SET r1 STAKE 2 FORCE");
-    await waitUntil(async () => replyValue(await write(cluster.replica(2), "SET later 1")) === "OK");
-  }
-  for (const member of [2, 1, 0]) await cluster.stop(member);
-  cpSync(old, stateFile(cluster, 2));
-  const replica = await cluster.start(2);
-  expect(replica.appliedIndex).toBeGreaterThan(0);
-  expect(replica.usersRevision).toBeUndefined();
-  await cluster.start(0);
-  await waitUntil(() => replica.ready().ready);
-  expect(replica.usersRevision).toBeDefined();
-  expect(replyValue(await read(replica, "GET name"))).toBe("new");
-  expect(replica.status().replica.incarnation).toBe(1);
-});
+])(
+  "a replica whose state is $age does not use the users of that state, and fetches a snapshot",
+  async ({ endsEpoch }) => {
+    const { cluster } = await startCluster({ limits: SHORT_LOG });
+    await write(cluster.replica(2), "SET name old");
+    await cluster.stop(2);
+    const old = join(temporaryDirectory("state"), "data.mdb");
+    cpSync(stateFile(cluster, 2), old);
+    await cluster.start(2);
+    await write(cluster.replica(0), "SET name new");
+    await shortenLogs(cluster);
+    if (endsEpoch) {
+      await write(cluster.replica(0), "MEMBER.SET r1 STAKE 2 FORCE");
+      await waitUntil(async () => replyValue(await write(cluster.replica(2), "SET later 1")) === "OK");
+    }
+    for (const member of [2, 1, 0]) await cluster.stop(member);
+    cpSync(old, stateFile(cluster, 2));
+    const replica = await cluster.start(2);
+    expect(replica.appliedIndex).toBeGreaterThan(0);
+    expect(replica.usersRevision).toBeUndefined();
+    await cluster.start(0);
+    await waitUntil(() => replica.ready().ready);
+    expect(replica.usersRevision).toBeDefined();
+    expect(replyValue(await read(replica, "GET name"))).toBe("new");
+    expect(replica.status().replica.incarnation).toBe(1);
+  },
+);
 
 it("a replica that waits for a snapshot offers no data to a recovery, and names its corrupt state", async () => {
   const { cluster } = await startCluster({ limits: SHORT_LOG });
@@ -207,7 +210,12 @@ it("a recovery names a log that its state does not reach", async () => {
   const { genesis } = cluster;
   const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
   const modules = await allModules(genesis, {});
-  const { problems, store } = await openSurvivor({ directory: cluster.directoryOf(0), genesis, genesisHash: hash, modules });
+  const { problems, store } = await openSurvivor({
+    directory: cluster.directoryOf(0),
+    genesis,
+    genesisHash: hash,
+    modules,
+  });
   await store.close();
   expect(problems).toEqual([expect.stringContaining("cannot be applied to this state")]);
 });

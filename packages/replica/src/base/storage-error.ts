@@ -94,8 +94,13 @@ export function stateWriteError(path: string, cause: unknown): unknown {
   const error = deviceError(what, cause);
   if (error instanceof StorageError || !String(cause).includes("MDB_")) return error;
   if (/MDB_(CORRUPTED|PAGE_NOTFOUND)/.test(String(cause))) return new CorruptState(`${what}: ${String(cause)}`, cause);
-  const rebuild = "if the error repeats, move that folder out of the data directory, and the replica rebuilds its state";
-  return new StorageError("storage-failed", `${what}: ${String(cause)}; check the device, then ${RESTART}; ${rebuild}`, cause);
+  const rebuild =
+    "if the error repeats, move that folder out of the data directory, and the replica rebuilds its state";
+  return new StorageError(
+    "storage-failed",
+    `${what}: ${String(cause)}; check the device, then ${RESTART}; ${rebuild}`,
+    cause,
+  );
 }
 
 /** Undefined if the error is not one of the operating system about files. */
