@@ -1,12 +1,12 @@
 // Broken rules without which a quorum does not recover.
-import { CatchUp, EpochSupervisor, StateSource, TargetSearch } from "@quorate/engine/internals";
-import { OUTAGES } from "../src/scenario/named/outages.ts";
+import { CatchUp, EpochSupervisor, StateCopy, StateSource, TargetSearch } from "@quorate/engine/internals";
 import { randomOutageScenario } from "../src/scenario/random-outages.ts";
 import { randomTransferScenario } from "../src/scenario/random-transfers.ts";
+import { SCENARIOS } from "../src/scenario/registry.ts";
 import { Replica } from "../src/world/replica.ts";
 import { type Canary, replace } from "./canary.ts";
 
-const named = (wanted: string) => () => OUTAGES.find(({ name }) => name === wanted)!;
+const named = (wanted: string) => () => SCENARIOS.find(({ name }) => name === wanted)!;
 
 const STOPPED = { scenario: randomOutageScenario, verdict: "no-progress", report: /progress: replica/ } as const;
 
@@ -51,6 +51,14 @@ export const RECOVERY_CANARIES: readonly Canary[] = [
     about: "a source offers its state before it has read its log",
     scenario: named("source-starts-during-request"),
     sabotage: () => replace(StateSource.prototype, "awaitsPoint", () => false),
+  },
+  {
+    ...STOPPED,
+    name: "laggard-kept",
+    about: "a receiver waits for each page of a slow signer, although other members could supply it",
+    scenario: named("pages-just-in-time"),
+    sabotage: () => replace(StateCopy.prototype, "dropLaggard", () => false),
+    report: /caught up after/,
   },
 ];
 

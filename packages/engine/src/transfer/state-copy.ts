@@ -73,6 +73,7 @@ interface Page {
   readonly askedAt: Millis;
   /** The hash of each answer. */
   readonly answers: Map<MemberNumber, string>;
+  firstAnswerAt?: Millis;
 }
 
 interface Source {
@@ -81,6 +82,8 @@ interface Source {
   /** The page that the source owes, and since when. */
   page: Page | undefined;
   pageAskedAt: Millis;
+  /** For how long the manifest has waited for this source, after another source had answered. */
+  delayMs: Millis;
   /** Bytes that may be requested at a time. It tends to twice the rate times the round trip. */
   window: number;
   /** The last and the shortest time for an answer. */
@@ -145,6 +148,7 @@ export class StateCopy {
       number,
       requests: [],
       page: undefined,
+      delayMs: 0,
       window: this.options.chunkBytes,
       bytes: 0,
       lostAt: undefined,
@@ -156,6 +160,13 @@ export class StateCopy {
   refused(member: MemberNumber): void {
     const source = this.#find(member);
     if (source !== undefined) this.#drop(source, "snapshot-source-lost");
+  }
+
+  /** Drops a source that has delayed the manifest by more than this time. Returns whether there was one. */
+  dropLaggard(delayMsMax: Millis): boolean {
+    const laggard = this.#sources.find(({ delayMs }) => delayMs > delayMsMax);
+    if (laggard !== undefined) this.#drop(laggard, "snapshot-source-lost");
+    return laggard !== undefined;
   }
 
   /** The copy waits for the link at most for as long as it has worked, because that work may be lost without the source. */
@@ -302,7 +313,9 @@ export class StateCopy {
     if (page !== this.#page) return true;
     const hash = toHex(this.#ports.keys.hash(encodeFrame(answer)));
     page.answers.set(source.number, hash);
+    page.firstAnswerAt ??= now;
     if (!this.options.proves(sendersOf(page.answers, hash))) return true;
+    source.delayMs += now - page.firstAnswerAt;
     for (const other of this.#sources)
       if ((page.answers.get(other.number) ?? hash) !== hash) this.#drop(other, "snapshot-refused");
     let { from } = page;

@@ -165,6 +165,7 @@ export class StateReceiver<T extends Ticket> {
 
   #advance(copy: StateCopy, isLate: boolean, now: Millis): "copying" | "syncing" | "complete" | "stuck" {
     if (this.#point === undefined) {
+      this.#leaveLaggard(copy);
       const progress = isLate || (this.#isSingle && this.#search.hasHonestOffers) ? "stuck" : copy.run(now);
       const { claim } = copy.options.target;
       if (progress !== "complete" || claim.point.length === 0) return progress;
@@ -175,6 +176,16 @@ export class StateReceiver<T extends Ticket> {
       });
     }
     return this.#point.isDurable ? "complete" : "syncing";
+  }
+
+  /**
+   * If each page needs a source that may be Byzantine, that source can answer just before each time-out. The receiver gives it up
+   * if other members could prove another target. The limit then doubles, because the source may be honest and slow.
+   */
+  #leaveLaggard(copy: StateCopy): void {
+    const { epoch } = copy.options.target;
+    const hasChoice = this.#search.hasHonestOffers && !this.#search.hasHonestProof(epoch, copy.sources);
+    if (hasChoice && copy.dropLaggard(this.#doubtfulMs / 2)) this.#doubtfulMs *= 2;
   }
 
   /** The newest epoch counts, because a source may have become Byzantine since the choice of the target. */

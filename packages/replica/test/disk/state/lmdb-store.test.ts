@@ -52,11 +52,11 @@ describe("LmdbStore", () => {
     await again.close();
   });
 
-  it("serves several hundred open snapshots, and reports no corruption when it lacks readers", async () => {
+  it("serves a thousand open snapshots, and reports no corruption when it lacks readers", async () => {
     const store = openNew();
     const snapshots: ReturnType<Store["snapshot"]>[] = [];
     const openAll = async (): Promise<void> => {
-      for (let index = 1; index <= 1000; index++) {
+      for (let index = 1; index <= 2000; index++) {
         store.commit(index, [["k", `v${index}`]]);
         store.release(index);
         await store.flush();
@@ -65,7 +65,7 @@ describe("LmdbStore", () => {
       }
     };
     await expect(openAll()).rejects.toMatchObject({ code: "storage-failed" });
-    expect(snapshots.length).toBeGreaterThan(500);
+    expect(snapshots.length).toBeGreaterThan(1000);
     for (const snapshot of snapshots) snapshot.close();
     await store.close();
   });

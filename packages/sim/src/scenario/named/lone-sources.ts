@@ -1,10 +1,19 @@
 // A faulty member is the only source of a copy, and answers just before each time-out. The honest members have the state too.
 import type { Millis } from "@quorate/core";
-import { CHUNKS, decodeFrame, encodeFrame, isSupervisorFrame, PAGE, TARGET_REQUEST } from "@quorate/engine/internals";
+import {
+  CHUNKS,
+  decodeFrame,
+  encodeFrame,
+  isSupervisorFrame,
+  PAGE,
+  TARGET,
+  TARGET_REQUEST,
+  targetStatement,
+} from "@quorate/engine/internals";
 import { endlessState, ScriptedSource, Stall } from "../../adversary/scripted-source.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
-import { toyKey } from "../../world/toy-crypto.ts";
+import { toyKey, toyKeys } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectMarks, expectNote, keepWriting, when } from "./expect.ts";
 import { FAR_ROUND, forgeState } from "./false-states.ts";
@@ -144,9 +153,35 @@ const secondSignerStalls = loneSource(
   0,
 );
 
+/** As if the second honest member had passed the state without an offer, which the faulty member can arrange by its timing. */
+const pagesJustInTime = loneSource(
+  {
+    name: "pages-just-in-time",
+    about: "one of two signers sends each page just before its time-out: the receiver gives it up, and uses the others",
+  },
+  20_000,
+  (run) => {
+    const { events, network, replicas } = run.world;
+    const [stall, passed] = [new Stall(events, STALL_MS), HONEST[1]!];
+    const [key, keys] = [toyKey(passed, 0), toyKeys([toyKey(passed, 0)])];
+    for (let nth = 0; nth < 200; nth++) run.submit(HONEST[0]!, ["SET", `more${nth}`, "v".repeat(1000)]);
+    network.tamper = (bytes, from, to) => {
+      if (from === FAULTY && bytes[0] === PAGE) {
+        stall.pass(bytes, (frame) => replicas[to]!.receive(from, frame));
+        return undefined;
+      }
+      const offer = from === passed && bytes[0] === TARGET ? decodeFrame(bytes) : undefined;
+      if (offer?.kind !== TARGET || run.recorder.marks.counts.has("snapshot-abandoned")) return bytes;
+      const claim = { ...offer.claim, last: offer.claim.last + 1 };
+      return encodeFrame({ ...offer, claim, signature: keys.sign(key, targetStatement(keys, 0, claim, offer.id)) });
+    };
+  },
+);
+
 export const LONE_SOURCES: readonly Scenario[] = [
   endStateFirst,
   copyUnderOldRule,
   lastSourceStalls,
   secondSignerStalls,
+  pagesJustInTime,
 ];
