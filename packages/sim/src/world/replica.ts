@@ -132,6 +132,8 @@ export class Replica implements Endpoint {
   #takesClients = true;
   /** How often the machine was full in the present call of the process. */
   #refusals = 0;
+  /** The commit at which this process last found its machine full. */
+  #fullAt: CommitIndex | undefined;
   /** The build for the next start. */
   levelMax: Level = LEVEL_MAX;
   /** The settings for the next start. */
@@ -472,6 +474,12 @@ export class Replica implements Endpoint {
     const { model, state } = this.disk;
     const isFull = this.index - (state?.index ?? 0) >= (model.unflushedMax ?? Number.POSITIVE_INFINITY);
     invariant(!isFull || ++this.#refusals < REFUSALS_MAX, "the process waits for a flush in a loop");
+    // As the real store does, a full one flushes without waiting for its timer.
+    if (isFull && this.#fullAt !== this.index) {
+      this.#fullAt = this.index;
+      const flush = this.#later(() => this.#flush());
+      this.#options.events.after(model.syncMs, flush);
+    }
     return isFull;
   }
 
@@ -556,6 +564,7 @@ export class Replica implements Endpoint {
     this.#timer += 1;
     this.#waiting = [];
     this.#overdue = [];
+    this.#fullAt = undefined;
     this.#isFlushing = false;
     this.#crashIn = Number.POSITIVE_INFINITY;
     for (const answer of [...this.#open]) answer({ kind: "unknown" });
