@@ -41,7 +41,8 @@ function crashAndReplay(seed: number, members: number, byzantine: number) {
   world.events.runUntil(60_000, () => acknowledged.length > 0);
   survivor.crashAtAction(1 + world.rng.integer(400));
   world.events.runUntil(60_000, () => !survivor.isUp);
-  world.events.runUntil(world.now + 1);
+  // The log may decide a commit that the other members have not applied yet.
+  world.events.runUntil(world.now + 1_000);
 
   const { ends, records, state } = survivor.disk;
   const { hash, verify } = toyKeys([]);

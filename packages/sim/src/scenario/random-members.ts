@@ -7,6 +7,11 @@ import { type RandomOptions, randomScenario, randomWorkerScenario } from "./rand
 import type { Scenario } from "./scenario.ts";
 
 const SPARES = 4;
+/**
+ * A recovery skips four rounds, and the member must then get a command ordered in the same epoch. Each probe would end a shorter
+ * epoch before that, so the probes themselves would keep the member from serving. Real epochs have 2^30 rounds.
+ */
+const PROBED_ROUNDS_MIN = 12;
 const MARKS: readonly Mark[] = ["end-signed", "epoch-ended", "epoch-started", "follower-snapshot-restored"];
 
 export function randomMemberScenario(seed: number | string, options: RandomOptions = {}): Scenario {
@@ -45,6 +50,7 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
     return { at: Math.round(at * observing.next() * chaosMs[0] * 0.2), fault };
   });
   const epochRounds = rng.chance(0.5) ? {} : { epochRounds: Math.ceil(rounds / rng.pick([2, 5, 20])) };
+  const isEpochLong = (epochRounds.epochRounds ?? PROBED_ROUNDS_MIN) >= PROBED_ROUNDS_MIN;
   const shift = rng.fork("ending").pick([0, 1, SPARES]);
   return {
     ...cluster,
@@ -61,6 +67,7 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
     // Any replica may stay faulty, also one that has joined.
     ending: {
       ...cluster.ending,
+      progressMs: isEpochLong ? cluster.ending.progressMs : undefined,
       fates: cluster.ending.fates.map((one) => ({ ...one, member: (one.member + shift) % replicas })),
     },
     faults: inOrder([...aims, ...moved, ...planned, ...observed]),
