@@ -235,7 +235,7 @@ export class StateSource<T extends Ticket> {
     return (lease?.later.at(-1) ?? lease)?.claim.last ?? -1;
   }
 
-  /** Whether the source goes on offering states after its first offer. */
+  /** Always true. A canary of the simulator replaces this getter, to show that a single offer lets the transfer stall. */
   get offersAgain(): boolean {
     return true;
   }

@@ -213,7 +213,7 @@ export class TargetSearch {
     return chosen !== undefined && this.#announceChoice(from);
   }
 
-  /** The last link may have lost the choice. */
+  /** Sends the choice again, because the frame may have been lost when the previous link broke. */
   linkUp(member: MemberNumber): void {
     const offers = this.#request?.answers.get(member);
     if (this.#request?.chosen !== undefined && offers !== undefined && offers !== "refused")
@@ -229,7 +229,7 @@ export class TargetSearch {
     if (isSettled !== true) answers?.delete(member);
   }
 
-  /** A copy has failed, and has lost these sources. */
+  /** Records the sources that a failed copy has lost. Later searches prefer a state that the other members prove. */
   suspect(members: readonly MemberNumber[]): void {
     this.#suspects.push(members);
   }

@@ -1,5 +1,5 @@
-// Since when things are as they are. Nobody tells the moment at which a quorum was lost or a mode began, so it
-// is looked at every second; who asks why something is stuck wants to know for how long.
+// Records for how long the replica has had its mode, its readiness, its quorum and its disk pressure, so that `explain` can report
+// these durations. No event announces a change of them, so this module samples the status every second.
 import type { StatusReport } from "@quorate/client/api";
 import type { SpacePressure } from "@quorate/server";
 import type { Clock } from "../base/clock.ts";

@@ -29,7 +29,7 @@ export interface CosignPlan {
   readonly signs: "newest" | "oldest" | "none";
 }
 
-/** Otherwise the member takes part at once, so the log goes on. */
+/** The other frames of a co-signing member arrive after at most 5 ms, so that the cluster keeps committing. */
 export const COSIGNER_RACE: RacePlan = { triggers: [], early: [], passesProposals: true, waitMsMax: [5, 5] };
 
 const INVENTED: Claim = { first: 0, last: 2 ** 30, bytes: 0, digest: "00", point: Uint8Array.of(0) };

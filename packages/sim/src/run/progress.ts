@@ -64,7 +64,7 @@ export class ProgressProbes {
     else replica.submit(this.#nextWrite(), committed);
   }
 
-  /** It changes no key, so it disturbs no exercise. */
+  /** The command deletes a key that does not exist, so it disturbs no exercise. */
   #nextWrite(): Uint8Array {
     const words = wordsOf(["DEL", `probe ${++this.#writes}`]);
     const anonymous = { session: undefined, user: "", clientSignature: undefined };
