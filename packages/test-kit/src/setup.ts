@@ -17,16 +17,22 @@ function cpuMs(): number {
   return ticks.reduce((sum, count) => sum + 10 * Number(count), (system + user) / 1000);
 }
 
+/**
+ * A clean-up gets as much time as a test. It may delete an installed clone of the repository, which has 35,000 files and takes
+ * more than a minute while other tests keep the disk busy.
+ */
+const CLEAN_UP_MS = 300_000;
+
 const startMs = cpuMs();
 let file: RunnerTestFile | undefined;
 
 beforeEach(({ onTestFinished, task }) => {
   file = task.file;
   beginScope();
-  onTestFinished(endScope);
+  onTestFinished(endScope, CLEAN_UP_MS);
 });
 
 afterAll(async () => {
   await endScope();
   if (file !== undefined) file.meta.cpuMs = cpuMs() - startMs;
-});
+}, CLEAN_UP_MS);
