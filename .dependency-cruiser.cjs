@@ -2,7 +2,7 @@
 // imports that load a file (noImportCycles). In the packages of ACYCLIC, imports of types must not form cycles either.
 const inside = (path) => `^packages/${path}`;
 const API_TYPES = inside("client/src/base/api\\.ts");
-const ACYCLIC = "^(packages/(client|machine|replica|node)/src|bench)/";
+const ACYCLIC = "^(packages/(client|engine|machine|replica|server|node)/src|bench)/";
 /** The folders of the machine, lowest first. */
 const LAYERS = ["base", "store", "accounts", "cluster", "access", "keys", "run", "features", "waiting", "authoring"];
 

@@ -17,9 +17,9 @@ function breaks(members: number, crash: number, byzantine: number, quorum: numbe
 it("the page gives the thresholds of the engine, and they meet both conditions", () => {
   const rows = ROWS.filter((row) => row.length === 5).map((row) => row.map(Number));
   expect(rows).toHaveLength(8);
-  for (const [length = 0, crash = 0, byzantine = 0, quorum = 0, overlap] of rows) {
+  for (const [length = 0, crash = 0, byzantine = 0, quorum = 0, readQuorum] of rows) {
     const members = Array.from({ length }, (_, at) => ({ name: `r${at}`, stake: 1, publicKey: new Uint8Array(0) }));
-    expect(createCommittee({ members, fault: { crash, byzantine } }).thresholds).toMatchObject({ quorum, overlap });
+    expect(createCommittee({ members, fault: { crash, byzantine } }).thresholds).toMatchObject({ quorum, readQuorum });
     expect(breaks(length, crash, byzantine, quorum)).toEqual([]);
   }
 });

@@ -1,9 +1,9 @@
 // The long campaigns. Every export is a campaign: it runs a slice of its seeds and counts what happened.
 import {
   BEHAVIOURS,
-  missedMarks,
+  missedEvents,
   type Outcome,
-  RUN_MARKS,
+  RUN_EVENTS,
   randomMachineScenario,
   randomMemberScenario,
   randomOutageScenario,
@@ -50,7 +50,8 @@ export const simulator: Campaign = {
   size: 25,
   run: (from, to) => runSeeds(from, to, randomScenario),
   report: reportSeeds,
-  check: (counts) => missedMarks(marksOf(counts), "random").map((mark) => `no seed reached the mark ${mark}`),
+  check: (counts) =>
+    missedEvents(eventsOf(counts), "random").map((event) => `no seed reached the trace event ${event}`),
 };
 
 const CANARY_SEEDS = 1_000;
@@ -105,7 +106,8 @@ export const members: Campaign = {
   size: 25,
   run: (from, to) => runSeeds(from, to, (seed) => randomMemberScenario(seed, { rounds: 60 })),
   report: reportSeeds,
-  check: (counts) => missedMarks(marksOf(counts), "members").map((mark) => `no seed reached the mark ${mark}`),
+  check: (counts) =>
+    missedEvents(eventsOf(counts), "members").map((event) => `no seed reached the trace event ${event}`),
 };
 
 export const transfers: Campaign = {
@@ -114,7 +116,8 @@ export const transfers: Campaign = {
   size: 50,
   run: (from, to) => runSeeds(from, to, randomTransferScenario),
   report: reportSeeds,
-  check: (counts) => missedMarks(marksOf(counts), "transfers").map((mark) => `no seed reached the mark ${mark}`),
+  check: (counts) =>
+    missedEvents(eventsOf(counts), "transfers").map((event) => `no seed reached the trace event ${event}`),
 };
 
 export const outages: Campaign = {
@@ -221,9 +224,9 @@ function runSeeds(from: number, to: number, scenarioOf: (seed: number) => Scenar
     count("seeds cut short of their rounds or operations", short.length > 0 ? 1 : 0);
     count("seeds with a history not checked within the budget", undecided.length > 0 ? 1 : 0);
     for (const [name, times] of Object.entries(stats.counts)) count(name, times);
-    for (const [mark, times] of Object.entries(stats.marks)) {
-      count(`@marks|${mark}|times`, times);
-      count(`@marks|${mark}|seeds`);
+    for (const [event, times] of Object.entries(stats.traceEvents)) {
+      count(`@events|${event}|times`, times);
+      count(`@events|${event}|seeds`);
     }
     count(`n=${scenario.stakes.length}`);
     for (const table of ["faults", "adversaries"] as const) {
@@ -240,14 +243,14 @@ function reportSeeds(counts: Readonly<Record<string, number>>): string {
   const faults = coverage(counts, { table: "faults", expected: STRIKES, kinds: KINDS });
   const byzantine = KINDS.filter((kind) => !kind.startsWith("crash"));
   const adversaries = coverage(counts, { table: "adversaries", expected: BEHAVIOURS, kinds: byzantine });
-  const [times, seeds] = [marksOf(counts), marksOf(counts, "seeds")];
-  const rows = RUN_MARKS.map((mark) => `| ${mark} | ${times[mark]} | ${seeds[mark]} |`);
-  const marks = ["| mark | times | seeds |", "|---|---:|---:|", ...rows];
-  return [list(plain), "", ...faults, "", ...adversaries, "", ...marks].join("\n");
+  const [times, seeds] = [eventsOf(counts), eventsOf(counts, "seeds")];
+  const rows = RUN_EVENTS.map((event) => `| ${event} | ${times[event]} | ${seeds[event]} |`);
+  const traceEvents = ["| trace event | times | seeds |", "|---|---:|---:|", ...rows];
+  return [list(plain), "", ...faults, "", ...adversaries, "", ...traceEvents].join("\n");
 }
 
-function marksOf(counts: Readonly<Record<string, number>>, unit = "times"): Readonly<Record<string, number>> {
-  return Object.fromEntries(RUN_MARKS.map((mark) => [mark, counts[`@marks|${mark}|${unit}`] ?? 0]));
+function eventsOf(counts: Readonly<Record<string, number>>, unit = "times"): Readonly<Record<string, number>> {
+  return Object.fromEntries(RUN_EVENTS.map((event) => [event, counts[`@events|${event}|${unit}`] ?? 0]));
 }
 
 interface Coverage {

@@ -23,12 +23,12 @@ export {
   tolerance,
 } from "./committee/availability.ts";
 export {
-  decodeEnd,
-  type End,
-  type EndHeader,
-  encodeEnd,
-  endStatement,
-  isEndOf,
+  decodeEpochCertificate,
+  type EpochCertificate,
+  type EpochEnd,
+  encodeEpochCertificate,
+  epochEndStatement,
+  isCertificateOf,
   isSigned,
   readSignatures,
   type Signatures,

@@ -66,7 +66,7 @@ function run(connections: number): {
           defer: (turn) => queue.push(turn),
           wakeAt: () => undefined,
         },
-        log: {
+        blockLog: {
           append: () => 0,
           sync: (done) => queue.push(done),
           find: () => undefined,

@@ -1,19 +1,19 @@
-// The protocol of one replica in one epoch, without I/O. The runtime passes inputs in and calls `turn`. It then
+// The protocol of one replica in one epoch, without I/O. The runtime passes inputs in and calls `iterate`. It then
 // collects the outputs: records for the log, own blocks for the other members, and commits for the state machine.
 import { type AuthorIndex, allocateBytes, type Committee, type Millis, type Round } from "@quorate/core";
-import { CertificateForm } from "./byzantine/certificate.ts";
 import { Block, headerBytesMax, NO_DIGEST, STAMP_MAX, withSignatures, writeHeader } from "./dag/block.ts";
+import { BlockManager } from "./dag/block-manager.ts";
 import { nextTogether, recordOf } from "./dag/block-record.ts";
+import { CertificateForm } from "./dag/certificate.ts";
 import { Dag } from "./dag/dag.ts";
-import { Intake } from "./dag/intake.ts";
 import { addMember, hasMember, makeMask } from "./dag/mask.ts";
-import type { MarkListener } from "./marks.ts";
 import type { EngineOptions, Rules } from "./options.ts";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
-import { CommitLog } from "./order/commit-log.ts";
+import { Committer } from "./order/committer.ts";
 import { OwnBlocks } from "./propose/own-blocks.ts";
-import { Pace } from "./propose/pace.ts";
+import { Pacemaker } from "./propose/pacemaker.ts";
 import type { PayloadSource } from "./propose/submissions.ts";
+import type { Tracer } from "./trace-events.ts";
 
 const NO_SIGNATURES = new Uint8Array(0);
 const NO_BLOCKS: readonly Block[] = [];
@@ -24,11 +24,11 @@ export class EpochCore {
   readonly rules: Rules;
   readonly form: CertificateForm;
   readonly dag: Dag;
-  readonly log: CommitLog;
-  readonly intake: Intake;
+  readonly committer: Committer;
+  readonly blockManager: BlockManager;
   readonly own: OwnBlocks;
-  readonly pace: Pace;
-  readonly mark: MarkListener;
+  readonly pacemaker: Pacemaker;
+  readonly trace: Tracer;
   readonly #submissions: PayloadSource;
   readonly #headerBytes: number;
   readonly #isCertified: boolean;
@@ -47,23 +47,23 @@ export class EpochCore {
   constructor(
     { committee, origin, rules, self }: EngineOptions,
     submissions: PayloadSource,
-    mark: MarkListener,
+    trace: Tracer,
     accepted?: (payload: Uint8Array) => void,
   ) {
     this.committee = committee;
     this.self = self;
     this.rules = rules;
     this.form = new CertificateForm(committee.members.length);
-    this.mark = mark;
+    this.trace = trace;
     this.#isCertified = committee.fault.byzantine > 0;
     this.#submissions = submissions;
     this.#headerBytes = headerBytesMax(committee.members.length);
     this.dag = new Dag(committee);
-    this.log = new CommitLog(committee, rules, this.dag, origin);
-    this.own = new OwnBlocks(submissions, mark);
-    this.pace = new Pace(committee, self, this.dag);
-    this.intake = new Intake(committee, self, this.dag, {
-      horizon: () => this.log.horizon,
+    this.committer = new Committer(committee, rules, this.dag, origin);
+    this.own = new OwnBlocks(submissions, trace);
+    this.pacemaker = new Pacemaker(committee, self, this.dag);
+    this.blockManager = new BlockManager(committee, self, this.dag, {
+      horizon: () => this.committer.horizon,
       accepted: (block) => {
         this.#accepted(block);
         if (block.commands > 0) accepted?.(block.payload);
@@ -120,7 +120,7 @@ export class EpochCore {
     for (const block of this.own.synced(upTo)) {
       this.#outgoing.push(block);
       if (this.#isCertified) this.own.propose(block);
-      else this.intake.offer(block, this.self);
+      else this.blockManager.offer(block, this.self);
     }
   }
 
@@ -128,23 +128,23 @@ export class EpochCore {
    * Decides slots, makes commits, and then makes the own blocks that are due. `time` is the cluster's time for time
    * stamps. While it is undefined, no block is made. `aheadMs` is its lead over the wall clocks.
    */
-  turn(now: Millis, time: Millis | undefined, aheadMs: Millis = 0): void {
+  iterate(now: Millis, time: Millis | undefined, aheadMs: Millis = 0): void {
     const { own } = this;
     this.#advance(now);
-    this.pace.cancelWait();
+    this.pacemaker.cancelWait();
     if (own.proposed !== undefined && this.isTooOld(own.proposed.round)) own.withdraw(0, now);
     // While the rounds below a snapshot's commit arrive, a block would only vote for slots that are decided.
-    if (time === undefined || own.chain.kind === "unknown" || own.isLogShort || this.log.isRestoring) return;
+    if (time === undefined || own.chain.kind === "unknown" || own.isLogShort || this.committer.isRestoring) return;
     while (!this.#isCertified || !this.#isBusy) {
       const isTicking = this.#needsTick(time);
-      const round = this.pace.next(now, {
+      const round = this.pacemaker.next(now, {
         ownRound: own.round,
         roundMin: own.chain.kind === "broken" ? own.chain.roundMin : 0,
         isWriting: this.#isBusy,
-        undecidedRound: this.log.undecidedRound,
-        commands: own.takesCommands(this.log.horizon) ? this.#submissions.count : 0,
+        undecidedRound: this.committer.undecidedRound,
+        commands: own.takesCommands(this.committer.horizon) ? this.#submissions.count : 0,
         isTicking,
-        isNeeded: this.#areRoundsWanted || own.needsRounds || this.#hasOpen(),
+        isNeeded: this.#areRoundsWanted || own.needsRounds || this.#hasUnordered(),
       });
       if (round === 0 || !this.#holdsVotes(round)) return;
       this.#makeBlock(round, time, aheadMs, isTicking);
@@ -152,17 +152,17 @@ export class EpochCore {
   }
 
   #advance(now: Millis): void {
-    const { intake, log } = this;
-    const { undecidedRound } = log;
+    const { blockManager, committer } = this;
+    const { undecidedRound } = committer;
     const known = this.#commits.length;
-    log.advance(this.#commits);
+    committer.advance(this.#commits);
     for (let at = known; at < this.#commits.length; at++)
       for (const { tickets } of this.#commits[at]!.blocks)
-        if (tickets !== undefined) this.pace.committed(tickets.length, now);
-    this.own.advanced(log.horizon, now);
-    if (log.undecidedRound === undecidedRound) return;
-    log.expire();
-    if (intake.isWaiting || intake.missing.size > 0) intake.horizonRose();
+        if (tickets !== undefined) this.pacemaker.committed(tickets.length, now);
+    this.own.advanced(committer.horizon, now);
+    if (committer.undecidedRound === undecidedRound) return;
+    committer.expire();
+    if (blockManager.isWaiting || blockManager.missing.size > 0) blockManager.horizonRose();
   }
 
   /** Byzantine mode: the largest distance in rounds from a block to its parents. */
@@ -172,7 +172,7 @@ export class EpochCore {
 
   /** Byzantine mode: whether members refuse to sign blocks of this round, because they may have deleted the parents. */
   isTooOld(round: Round): boolean {
-    return round <= this.log.undecidedRound - this.rules.gcDepth + this.#reach;
+    return round <= this.committer.undecidedRound - this.rules.gcDepth + this.#reach;
   }
 
   /** Whether a block of round `from` may have a parent in round `to`. */
@@ -182,13 +182,13 @@ export class EpochCore {
 
   /** Drops old rounds, and the bytes of blocks while there are more than `bytesMax`. */
   trim(bytesMax: number): void {
-    const { commits, dag, log } = this;
+    const { commits, dag, committer } = this;
     // The state machine still needs the blocks of waiting commits.
-    const { round } = commits[0]?.point ?? log.point;
-    dag.forget(Math.min(log.undecidedRound, round) - this.rules.gcDepth);
+    const { round } = commits[0]?.point ?? committer.point;
+    dag.forget(Math.min(committer.undecidedRound, round) - this.rules.gcDepth);
     if (dag.bytes <= bytesMax) return;
-    const waiting = [...log.open, ...commits.flatMap(({ blocks }) => blocks)];
-    const oldest = waiting.reduce((least, { round }) => Math.min(least, round), log.undecidedRound);
+    const waiting = [...committer.unordered, ...commits.flatMap(({ blocks }) => blocks)];
+    const oldest = waiting.reduce((least, { round }) => Math.min(least, round), committer.undecidedRound);
     dag.releaseBytes(oldest, bytesMax, this.self);
   }
 
@@ -199,27 +199,27 @@ export class EpochCore {
 
   /** Continues after the commit `point` with an empty DAG. Keeps own blocks, because no other member may have them. */
   restore(point: CommitPoint): void {
-    const { dag, intake, log, self } = this;
+    const { dag, blockManager, committer, self } = this;
     this.abandon();
     this.#commits.length = 0;
-    const own = [...dag.blocksOf(self), ...intake.clear().filter(({ author }) => author === self)];
-    log.restore(point);
-    dag.restart(log.horizon);
-    const kept = own.filter(({ bytes, round }) => bytes !== undefined && round > log.horizon);
-    if (kept.length > 0) this.mark("own-blocks-kept", { blocks: kept.length });
+    const own = [...dag.blocksOf(self), ...blockManager.clear().filter(({ author }) => author === self)];
+    committer.restore(point);
+    dag.restart(committer.horizon);
+    const kept = own.filter(({ bytes, round }) => bytes !== undefined && round > committer.horizon);
+    if (kept.length > 0) this.trace("own-blocks-kept", { blocks: kept.length });
     for (const { bytes, digest, position } of kept) {
       // The old object has the votes and parents of the old DAG.
       const block = new Block(bytes!, dag.members);
       block.digest = digest;
       block.position = position;
-      intake.offer(block, self);
+      blockManager.offer(block, self);
     }
   }
 
   #accepted(block: Block): void {
     this.acceptedBytes += block.size;
     if (block.position < 0) this.#records.push(block);
-    this.log.accepted(block);
+    this.committer.accepted(block);
     if (block.author !== this.self) return;
     this.#addToOwnHistory(block.parents);
     this.own.accepted(block);
@@ -231,11 +231,11 @@ export class EpochCore {
    */
   #holdsVotes(round: Round): boolean {
     const { newest } = this.own;
-    if (newest === undefined || newest.round !== round - 1 || newest.round <= this.log.horizon) return true;
+    if (newest === undefined || newest.round !== round - 1 || newest.round <= this.committer.horizon) return true;
     return this.committee.members.every(
       (_, member) =>
         (member === this.self && !this.#isCertified) ||
-        !hasMember(newest.same, member) ||
+        !hasMember(newest.sameRoundVotes, member) ||
         this.dag.get(round - 1, member) !== undefined,
     );
   }
@@ -245,10 +245,10 @@ export class EpochCore {
     return this.own.isWriting || this.own.proposed !== undefined;
   }
 
-  /** Whether the next own block helps to order an open block. */
-  #hasOpen(): boolean {
+  /** Whether the next own block helps to order an unordered block. */
+  #hasUnordered(): boolean {
     const oldest = this.own.round + 1 - this.rules.weakDepth;
-    for (const { author, inOwnHistory, round } of this.log.open)
+    for (const { author, inOwnHistory, round } of this.committer.unordered)
       if (author === this.self || inOwnHistory || round >= oldest) return true;
     return false;
   }
@@ -258,45 +258,46 @@ export class EpochCore {
    * that is not ordered yet makes the tick unnecessary.
    */
   #needsTick(time: Millis): boolean {
-    const isLate = this.log.point.time < this.#timeWanted && time >= this.#timeWanted;
+    const isLate = this.committer.point.time < this.#timeWanted && time >= this.#timeWanted;
     if (!isLate && !this.#isCheckpointWanted) return false;
-    return !this.#isBusy && !this.log.open.some(({ author }) => author === this.self);
+    return !this.#isBusy && !this.committer.unordered.some(({ author }) => author === this.self);
   }
 
   #makeBlock(round: Round, time: Millis, aheadMs: Millis, isTicking: boolean): void {
-    const { committee, dag, log, own, rules, self } = this;
+    const { committee, dag, committer, own, rules, self } = this;
     const members = committee.members.length;
-    const strong = makeMask(members);
-    const same = makeMask(members);
+    const strongParents = makeMask(members);
+    const sameRoundVotes = makeMask(members);
     const parents: Block[] = [];
-    const late: Block[] = [];
+    const weakParents: Block[] = [];
     // Members sign a block only if they have the author's previous block. After a long absence or a withdrawal, they
     // may lack that block.
     const previous = this.#isCertified ? dag.get(own.round, self) : undefined;
     const isCut = this.#isCertified && !(previous !== undefined && this.isInReach(round, previous.round));
     const previousRound = isCut ? 0 : own.round;
-    if (previousRound > 0 && previousRound === round - 1) addMember(strong, self);
-    addMember(same, self);
+    if (previousRound > 0 && previousRound === round - 1) addMember(strongParents, self);
+    addMember(sameRoundVotes, self);
     for (let member = 0; member < members; member++) {
       if (member === self) continue;
-      if (dag.get(round, member) !== undefined) addMember(same, member);
+      if (dag.get(round, member) !== undefined) addMember(sameRoundVotes, member);
       const parent = dag.get(round - 1, member);
       if (parent !== undefined) {
-        addMember(strong, member);
+        addMember(strongParents, member);
         parents.push(parent);
         continue;
       }
       const older = this.#newestBelow(round - 1, member);
       if (older === undefined || older.inOwnHistory || older.round < round - rules.weakDepth) continue;
-      late.push(older);
+      weakParents.push(older);
       parents.push(older);
     }
     this.#addToOwnHistory(parents);
-    const payload = own.takesCommands(log.horizon) ? this.#submissions.take() : undefined;
+    const payload = own.takesCommands(committer.horizon) ? this.#submissions.take() : undefined;
     const buffer = payload?.buffer ?? allocateBytes(this.#headerBytes);
     const end = payload?.start ?? buffer.length;
     // A long run of empty rounds also needs a tick. Without a commit, `log.point` would fall behind without limit.
-    const tick = isTicking || this.#isCheckpointWanted || log.undecidedRound - log.point.round > rules.gcDepth / 4;
+    const tick =
+      isTicking || this.#isCheckpointWanted || committer.undecidedRound - committer.point.round > rules.gcDepth / 4;
     const start = writeHeader(
       buffer,
       end,
@@ -312,9 +313,9 @@ export class EpochCore {
         tick,
         checkpoint: this.#isCheckpointWanted,
         ...(this.#isCertified && { previousDigest: isCut ? NO_DIGEST : previous!.digest }),
-        strong,
-        same,
-        late,
+        strongParents,
+        sameRoundVotes,
+        weakParents,
       },
       members,
     );
@@ -327,7 +328,7 @@ export class EpochCore {
   }
 
   /**
-   * Byzantine mode: whether a block of this round skips so many rounds that it needs the flag `recovered`. A member
+   * Byzantine mode: whether a block of this round skips this many rounds that it needs the flag `recovered`. A member
    * that lost its disk in between must assume that it signed blocks of this author in the skipped rounds.
    */
   leavesOutRounds(round: Round): boolean {
@@ -342,13 +343,13 @@ export class EpochCore {
 
   /** Sets `inOwnHistory` in these blocks and their histories. */
   #addToOwnHistory(blocks: readonly Block[]): void {
-    const open = blocks.filter(({ inOwnHistory }) => !inOwnHistory);
-    for (const block of open) block.inOwnHistory = true;
-    for (let block = open.pop(); block !== undefined; block = open.pop()) {
+    const stack = blocks.filter(({ inOwnHistory }) => !inOwnHistory);
+    for (const block of stack) block.inOwnHistory = true;
+    for (let block = stack.pop(); block !== undefined; block = stack.pop()) {
       for (const parent of block.parents) {
         if (parent.inOwnHistory) continue;
         parent.inOwnHistory = true;
-        open.push(parent);
+        stack.push(parent);
       }
     }
   }

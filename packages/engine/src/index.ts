@@ -1,6 +1,5 @@
 // The public surface of the engine.
-export { BLOCK_KIND, Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
-export type { GraphBlock, GraphRound, SlotState } from "./dag/graph.ts";
+export { Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
 export { commandsOf } from "./dag/payload.ts";
 export { type Replayed, replayLog } from "./epochs/replay.ts";
 export {
@@ -10,9 +9,9 @@ export {
   type FoundingStep,
   type FoundingWait,
 } from "./founding.ts";
+export { BLOCK_KIND, FRONTIER, HEADS, RECOVERY, SIGNATURE } from "./frame-kinds.ts";
 export { MachineAdapter, type MachineHooks, type ReplyTicket, WORK_MS_MAX } from "./machine-adapter.ts";
-export { MARKS, type Mark, type MarkFacts, type MarkListener } from "./marks.ts";
-export { decodeMessage, encodeMessage, FRONTIER, HEADS, type Message, RECOVERY, SIGNATURE } from "./messages.ts";
+export { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 export { CURRENT_MS } from "./observers/observation.ts";
 export {
   DEFAULT_RULES,
@@ -22,14 +21,16 @@ export {
   type Tuning,
 } from "./options.ts";
 export { type Divergence, divergenceIn } from "./order/divergence.ts";
+export type { GraphBlock, GraphRound, SlotState } from "./order/graph.ts";
 export type {
+  BlockLog,
   Channel,
+  CommandWriter,
   Commit,
   CommittedBlock,
   Counters,
   Crypto,
   Links,
-  Log,
   LogRecord,
   Loop,
   Ports,
@@ -41,14 +42,7 @@ export type {
   Ticket,
 } from "./ports.ts";
 export { createRuntime } from "./runtime.ts";
-export type {
-  Availability,
-  CommandWriter,
-  MemberStatus,
-  Runtime,
-  RuntimeStatus,
-  Start,
-} from "./runtime-interface.ts";
+export type { Availability, MemberStatus, Runtime, RuntimeStatus, Start } from "./runtime-interface.ts";
 export { STALL_CHECK_MS, STALL_MS, StallWatch } from "./stall-watch.ts";
 export { createSupervisor } from "./supervisor.ts";
 export type {
@@ -65,3 +59,4 @@ export type {
   TransferStatus,
 } from "./supervisor-interface.ts";
 export { catchUpMs } from "./time/cluster-clock.ts";
+export { TRACE_EVENTS, type TraceEvent, type TraceFacts, type Tracer } from "./trace-events.ts";

@@ -1,20 +1,12 @@
 // For the simulator and for tests only: frames, so that Byzantine members can forge them, and the rules, so that they can be applied
 // to a given DAG or broken on purpose.
 
-export {
-  type BlockSignature,
-  CertificateForm,
-  decodeSignatures,
-  encodeSignatures,
-  isFor,
-} from "./byzantine/certificate.ts";
 export { Certifier } from "./byzantine/certifier.ts";
-export { PayloadPace } from "./byzantine/payload-pace.ts";
+export { PayloadRateLimit } from "./byzantine/payload-rate-limit.ts";
 export { Signer } from "./byzantine/signer.ts";
 export { WithheldBlocks } from "./byzantine/withheld.ts";
 export { EpochCore } from "./core.ts";
 export {
-  BLOCK_KIND,
   Block,
   type BlockHeader,
   FIXED_BYTES,
@@ -27,43 +19,30 @@ export {
   withSignatures,
   writeHeader,
 } from "./dag/block.ts";
+export { BlockManager } from "./dag/block-manager.ts";
 export { blocksIn } from "./dag/block-record.ts";
+export {
+  type BlockSignature,
+  CertificateForm,
+  decodeSignatures,
+  encodeSignatures,
+  isFor,
+} from "./dag/certificate.ts";
 export { Dag } from "./dag/dag.ts";
-export { graphOf, type SlotState } from "./dag/graph.ts";
-export { Intake } from "./dag/intake.ts";
 export { addMember, hasMember, makeMask } from "./dag/mask.ts";
 export { isProvedBy, StrippedBlocks } from "./dag/stripped-blocks.ts";
 export { statementOf } from "./epochs/attestations.ts";
-export { Ends } from "./epochs/ends.ts";
+export { EpochChain } from "./epochs/epoch-chain.ts";
 export { cryptoOf, firstRoundOf, recordsOf } from "./epochs/epoch-ports.ts";
 export { Follower } from "./epochs/follower.ts";
 export {
-  ATTEST,
-  ATTESTATION,
-  CHUNK_REQUEST,
-  CHUNKS,
   type Claim,
   decodeFrame,
-  END_CERTIFICATE,
-  END_SIGNATURE,
   encodeFrame,
-  FOLLOW,
-  FORWARD,
-  FORWARDED,
   type Frame,
-  isSupervisorFrame,
-  NO_OFFER,
-  OFFER,
   OFFERS_MAX,
-  PAGE,
   PAGE_CHUNKS,
-  PAGE_REQUEST,
-  PIECE,
-  POSITION,
-  READY,
-  RELEASE,
-  TARGET,
-  TARGET_REQUEST,
+  type Place,
 } from "./epochs/frames.ts";
 export { Handover } from "./epochs/handover.ts";
 export { Health } from "./epochs/health.ts";
@@ -71,27 +50,45 @@ export { decodeCommits, encodePoint, pointOf } from "./epochs/history.ts";
 export { Prover } from "./epochs/prover.ts";
 export { Source } from "./epochs/source.ts";
 export {
-  ALL,
-  decodeMessage,
-  END,
-  encodeMessage,
+  ATTEST,
+  ATTESTATION,
+  BLOCK_KIND,
+  CHUNK_REQUEST,
+  CHUNKS,
+  EPOCH_CERTIFICATE,
+  EPOCH_SIGNATURE,
   FETCH,
+  FOLLOW,
+  FORWARD,
+  FORWARDED,
   FRONTIER,
   FRONTIER_REQUEST,
-  GONE,
   HEADS,
-  type Message,
+  isSupervisorFrame,
+  NO_OFFER,
+  OFFER,
+  PAGE,
+  PAGE_REQUEST,
+  PIECE,
+  POSITION,
+  READY,
   RECOVERY,
   RECOVERY_REQUEST,
   REFUSAL,
+  RELEASE,
   SIGNATURE,
+  SYNC_DONE,
+  TARGET,
+  TARGET_REQUEST,
   WANT,
-} from "./messages.ts";
+} from "./frame-kinds.ts";
+export { ALL, decodeMessage, encodeMessage, GONE, type Message } from "./messages.ts";
 export { Forwarder } from "./observers/forwarder.ts";
 export { decodeCheckpoint } from "./order/checkpoints.ts";
 export type { CommitPoint, EngineCommit } from "./order/commit.ts";
-export { CommitLog } from "./order/commit-log.ts";
-export { Verdicts } from "./order/verdicts.ts";
+export { Committer } from "./order/committer.ts";
+export { Decider } from "./order/decider.ts";
+export { graphOf, type SlotState } from "./order/graph.ts";
 export { OwnBlocks } from "./propose/own-blocks.ts";
 export { EngineRuntime } from "./runtime.ts";
 export { EpochSupervisor } from "./supervisor.ts";
@@ -99,7 +96,7 @@ export { Answers } from "./sync/answers.ts";
 export { CatchUp } from "./sync/catch-up.ts";
 export { Recovery } from "./sync/recovery.ts";
 export { ClusterClock } from "./time/cluster-clock.ts";
-export { FIRST_PLACE, type Place, SnapshotReader } from "./transfer/snapshot-reader.ts";
+export { FIRST_PLACE, SnapshotReader } from "./transfer/snapshot-reader.ts";
 export { StateCopy } from "./transfer/state-copy.ts";
 export { StateReceiver } from "./transfer/state-receiver.ts";
 export { StateSource } from "./transfer/state-source.ts";

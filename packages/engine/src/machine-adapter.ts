@@ -20,7 +20,7 @@ import { commandsOf } from "./dag/payload.ts";
 import type { Commit, Progress, StateRestore, StateSnapshot, Ticket } from "./ports.ts";
 import type { SupervisedMachine } from "./supervisor-interface.ts";
 
-/** After this time, the rest of a commit waits for the next turn. A single command can take longer. */
+/** After this time, the rest of a commit waits for the next iteration. A single command can take longer. */
 export const WORK_MS_MAX: Millis = 10;
 
 /** A command of a client that waits for its reply. */
@@ -54,7 +54,7 @@ interface Restoration {
 
 /** The hooks of a commit, then those of a snapshot, each in the order of their calls. */
 export interface MachineHooks<Reply> {
-  /** Monotonic time. The adapter reads it before the first step of a turn and after each step. */
+  /** Monotonic time. The adapter reads it before the first step of an iteration and after each step. */
   now(): Millis;
   /** Whether the next commit must wait for `Runtime.stateDurable`. */
   isFull?(): boolean;

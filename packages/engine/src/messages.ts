@@ -1,4 +1,5 @@
 // Frames between members, besides blocks. The first byte tells the kind.
+
 import {
   type BlockRef,
   type CommitIndex,
@@ -9,20 +10,21 @@ import {
   SIGNATURE_BYTES,
   Writer,
 } from "@quorate/core";
-import { type BlockSignature, CertificateForm } from "./byzantine/certificate.ts";
+import { type BlockSignature, CertificateForm } from "./dag/certificate.ts";
+import {
+  FETCH,
+  FRONTIER,
+  FRONTIER_REQUEST,
+  HEADS,
+  RECOVERY,
+  RECOVERY_REQUEST,
+  REFUSAL,
+  SIGNATURE,
+  SYNC_DONE,
+  WANT,
+} from "./frame-kinds.ts";
 import type { CommitPoint } from "./order/commit.ts";
 import type { Majority } from "./time/cluster-clock.ts";
-
-export const HEADS = 2;
-export const WANT = 3;
-export const END = 4;
-export const FETCH = 5;
-export const FRONTIER_REQUEST = 6;
-export const FRONTIER = 7;
-export const RECOVERY_REQUEST = 8;
-export const RECOVERY = 9;
-export const SIGNATURE = 10;
-export const REFUSAL = 11;
 
 /** The end of an answer to `WANT`: the sender has sent all blocks, has more, or has deleted the requested blocks. */
 export type Outcome = typeof ALL | typeof MORE | typeof GONE;
@@ -47,7 +49,7 @@ export type Message =
       readonly echo: Millis;
       readonly heldMs: Millis;
       /** The newest commit after which the sender took a digest of its state, and that digest. */
-      readonly checkpoint: CommitIndex;
+      readonly digestIndex: CommitIndex;
       readonly digest: Digest;
     }
   /**
@@ -56,7 +58,7 @@ export type Message =
    */
   | { readonly kind: typeof WANT; readonly rounds: readonly Round[]; readonly position: number; readonly parts: number }
   /** Ends an answer to `WANT`. After `MORE`, the receiver asks again with this position. */
-  | { readonly kind: typeof END; readonly outcome: Outcome; readonly position: number }
+  | { readonly kind: typeof SYNC_DONE; readonly outcome: Outcome; readonly position: number }
   /** Requests single blocks. In Byzantine mode, a future block stands for all new blocks of its author up to that round. */
   | { readonly kind: typeof FETCH; readonly blocks: readonly BlockRef[] }
   /** Requests the round of the receiver's newest durable block, for a read barrier. */
@@ -87,7 +89,7 @@ export function encodeMessage(message: Message): Uint8Array {
       for (const time of [message.wall, message.sentAt, message.echo, message.heldMs]) writer.varint(toMicros(time));
       for (const time of [message.count, message.majority.wall, message.majority.count])
         writer.varint(Math.floor(time));
-      writer.varint(message.checkpoint);
+      writer.varint(message.digestIndex);
       writer.sizedHex(message.digest);
       break;
     case WANT:
@@ -95,7 +97,7 @@ export function encodeMessage(message: Message): Uint8Array {
       writer.varint(message.position);
       writer.varint(message.parts);
       break;
-    case END:
+    case SYNC_DONE:
       writer.byte(message.outcome);
       writer.varint(message.position);
       break;
@@ -149,7 +151,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
         heldMs: readTime(reader),
         count: reader.varint(),
         majority: { wall: reader.varint(), count: reader.varint() },
-        checkpoint: reader.varint(),
+        digestIndex: reader.varint(),
         digest: reader.sizedHex(64),
       };
     case WANT:
@@ -159,7 +161,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
         position: reader.varint(),
         parts: reader.varintUpTo(PARTS_MAX, "too-large"),
       };
-    case END:
+    case SYNC_DONE:
       return { kind, outcome: reader.varintUpTo(GONE, "bad-tag") as Outcome, position: reader.varint() };
     case FETCH: {
       const count = reader.count(FETCH_MAX, 2);

@@ -3,11 +3,11 @@
 // Production, the simulator and tests implement these interfaces; the runtime is the same in all of them. No port may call
 // the runtime back from inside one of these methods, except where the method says so.
 import type { AuthorIndex, CommitIndex, Digest, Millis, Round } from "@quorate/core";
-import type { MarkListener } from "./marks.ts";
+import type { Tracer } from "./trace-events.ts";
 
 /** Plain counters, read when metrics are collected. They never decrease. */
 export interface Counters {
-  turns: number;
+  iterations: number;
   syncs: number;
   frames: number;
   ownBlocks: number;
@@ -47,7 +47,7 @@ export interface LogRecord {
  * An append-only log of records. It reports no errors to the runtime. If the disk fails, the owner stops the replica,
  * and the log calls no further callback.
  */
-export interface Log {
+export interface BlockLog {
   /** Appends a record and returns its position. The bytes do not change afterwards; the log may keep them. */
   append(round: Round, bytes: Uint8Array): number;
   /**
@@ -76,7 +76,7 @@ export interface Links {
    * also go down when too much is queued for a member that does not read.
    */
   send(to: AuthorIndex, channel: Channel, frame: Uint8Array): void;
-  /** Ends a turn: writes all queued frames, one write for each connection. */
+  /** Ends an iteration: writes all queued frames, one write for each connection. */
   flush(): void;
 }
 
@@ -84,6 +84,20 @@ export interface Links {
 export interface Ticket {
   /** The command gets no reply. `unknown`: it may have been applied, or may still be. */
   fail(outcome: "not-applied" | "unknown"): void;
+}
+
+/**
+ * Lets a server write a command directly into the next block, so that its bytes are copied once. Call `begin`, write
+ * the command to `buffer` at the returned offset, then call `end`. Each `begin` may replace `buffer`.
+ */
+export interface CommandWriter<T extends Ticket> {
+  /** Size of the largest command. */
+  readonly bytesMax: number;
+  readonly buffer: Uint8Array;
+  /** Reserves `bytesMax` bytes for a command. Returns their offset, or -1 if the command is refused. */
+  begin(bytesMax: number): number;
+  /** Adds the command that ends before this offset. */
+  end(offset: number, ticket: T): void;
 }
 
 /** A local client's linearizable read. Exactly one of the methods is called, once. */
@@ -140,7 +154,7 @@ export interface StateRestore {
 }
 
 /**
- * `working`: the commit is partly applied and continues in a later turn, so that it does not block the replica.
+ * `working`: the commit is partly applied and continues in a later iteration, so that it does not block the replica.
  * `waiting`: too much of the state is not durable; the runtime tries again after `Runtime.stateDurable`.
  */
 export type Progress = "done" | "working" | "waiting";
@@ -174,7 +188,7 @@ export interface Crypto {
 
 export interface Ports<T extends Ticket = Ticket> {
   readonly loop: Loop;
-  readonly log: Log;
+  readonly blockLog: BlockLog;
   readonly links: Links;
   readonly machine: StateMachine<T>;
   /** Required if members may be Byzantine, and not used otherwise. */
@@ -186,5 +200,5 @@ export interface Ports<T extends Ticket = Ticket> {
   /** Called when `Runtime.needsState` has changed. */
   needChanged?(): void;
   /** Called each time that the engine takes a rare path. */
-  readonly mark?: MarkListener;
+  readonly trace?: Tracer;
 }

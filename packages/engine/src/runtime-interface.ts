@@ -1,9 +1,11 @@
 // The interface of the runtime for servers, links and the owner of a replica. `createRuntime` implements it.
+
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
-import type { GraphRound } from "./dag/graph.ts";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
 import type { Divergence } from "./order/divergence.ts";
+import type { GraphRound } from "./order/graph.ts";
 import type { Counters, LogRecord, Read, Ticket } from "./ports.ts";
+import { type CommandWriter } from "./ports.ts";
 import type { OwnCommands } from "./propose/submissions.ts";
 
 /**
@@ -80,20 +82,6 @@ export interface MemberStatus {
   readonly roundTripMs: Millis | undefined;
 }
 
-/**
- * Lets a server write a command directly into the next block, so that its bytes are copied once. Call `begin`, write
- * the command to `buffer` at the returned offset, then call `end`. Each `begin` may replace `buffer`.
- */
-export interface CommandWriter<T extends Ticket> {
-  /** Size of the largest command. */
-  readonly bytesMax: number;
-  readonly buffer: Uint8Array;
-  /** Reserves `bytesMax` bytes for a command. Returns their offset, or -1 if the command is refused. */
-  begin(bytesMax: number): number;
-  /** Adds the command that ends before this offset. */
-  end(offset: number, ticket: T): void;
-}
-
 export interface Runtime<T extends Ticket = Ticket> {
   readonly availability: Availability;
   /** Log time after the last commit. */
@@ -124,7 +112,7 @@ export interface Runtime<T extends Ticket = Ticket> {
 
   /** Adds a command whose bytes are complete. Fails the ticket at once if commands are refused now. */
   submit(command: Uint8Array, ticket: T): void;
-  /** Begins a linearizable read. Reads that begin in one turn share one request to the other members. */
+  /** Begins a linearizable read. Reads that begin in one iteration share one request to the other members. */
   read(read: Read): void;
   /**
    * Requests a commit whose log time is at least `until`. A read needs it if a key has expired by `time`, but not by

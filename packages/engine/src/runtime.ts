@@ -1,47 +1,47 @@
 // Drives the core through the ports: the same code in production, in the simulator and in tests.
 //
-// In one turn, the core processes all input, and the runtime appends the new records and syncs them once. It then sends
+// In one iteration, the core processes all input, and the runtime appends the new records and syncs them once. It then sends
 // the own blocks that are durable, applies commits, and runs the timers that are due.
 import { type AuthorIndex, type CommitIndex, ConfigurationError, type Millis, type Round } from "@quorate/core";
 import { Certifier } from "./byzantine/certifier.ts";
-import { PayloadPace } from "./byzantine/payload-pace.ts";
+import { PayloadRateLimit } from "./byzantine/payload-rate-limit.ts";
 import { Signatures } from "./byzantine/signatures.ts";
-import { SIGNED_KIND, Signer } from "./byzantine/signer.ts";
+import { Signer } from "./byzantine/signer.ts";
 import { WithheldBlocks } from "./byzantine/withheld.ts";
 import { EpochCore } from "./core.ts";
-import { BLOCK_KIND, Block, isBlock, isProposal } from "./dag/block.ts";
+import { Block, isBlock, isProposal } from "./dag/block.ts";
 import { blocksIn } from "./dag/block-record.ts";
 import { decodeBlock } from "./dag/decode-block.ts";
-import { type GraphRound, graphOf } from "./dag/graph.ts";
 import { hasMember } from "./dag/mask.ts";
 import {
-  decodeMessage,
-  END,
-  encodeMessage,
+  BLOCK_KIND,
   FETCH,
   FRONTIER,
   FRONTIER_REQUEST,
   HEADS,
-  type Message,
   RECOVERY,
   RECOVERY_REQUEST,
   REFUSAL,
   SIGNATURE,
+  SYNC_DONE,
   WANT,
-} from "./messages.ts";
+} from "./frame-kinds.ts";
+import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 import type { EngineOptions } from "./options.ts";
 import { type Checkpoint, Checkpoints, decodeCheckpoint } from "./order/checkpoints.ts";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
-import { Comparison, VERDICT_KIND } from "./order/divergence.ts";
+import { Comparison } from "./order/divergence.ts";
+import { type GraphRound, graphOf } from "./order/graph.ts";
 import { Reads } from "./order/reads.ts";
-import type { Commit, Counters, LogRecord, Ports, Progress, Read, Ticket } from "./ports.ts";
+import type { CommandWriter, Commit, Counters, LogRecord, Ports, Progress, Read, Ticket } from "./ports.ts";
 import { type OwnCommands, Submissions } from "./propose/submissions.ts";
-import type { Availability, CommandWriter, Runtime, RuntimeStatus, Start, Unfinished } from "./runtime-interface.ts";
+import { DIVERGENCE_RECORD, RECOVERY_RECORD, SIGNED_RECORD } from "./record-kinds.ts";
+import type { Availability, Runtime, RuntimeStatus, Start, Unfinished } from "./runtime-interface.ts";
 import { Answers } from "./sync/answers.ts";
 import { Budgets } from "./sync/budgets.ts";
 import { CatchUp, replayMs } from "./sync/catch-up.ts";
 import { Fetcher } from "./sync/fetcher.ts";
-import { RECOVERY_KIND, Recovery } from "./sync/recovery.ts";
+import { Recovery } from "./sync/recovery.ts";
 import { ClusterClock } from "./time/cluster-clock.ts";
 import { RoundTrips } from "./time/round-trips.ts";
 
@@ -55,16 +55,16 @@ const DEADLINE_STAGGER_MS = 5;
 const CHECKPOINT_MS_MIN = 100;
 /** A restart reads the log from a checkpoint on. After this many bytes of blocks, a member asks for the next one. */
 const CHECKPOINT_BYTES_MAX = 64 * 1024 * 1024;
-/** A turn applies commits for at most this time. Then the loop can read its sockets. */
+/** An iteration applies commits for at most this time. Then the loop can read its sockets. */
 const APPLY_MS_MAX = 20;
-/** If more commits wait, a turn applies all of them: waiting commits use memory. */
+/** If more commits wait, an iteration applies all of them: waiting commits use memory. */
 const WAITING_COMMITS_MAX = 256;
-/** Records between two turns of the core while the log is read at the start. */
+/** Records between two iterations of the core while the log is read at the start. */
 const START_BATCH = 256;
 
 export function newCounters(): Counters {
   const traffic = { frames: 0, ownBlocks: 0, blocks: 0, fetches: 0, checks: 0 };
-  return { turns: 0, syncs: 0, commits: 0, commands: 0, reads: 0, ...traffic };
+  return { iterations: 0, syncs: 0, commits: 0, commands: 0, reads: 0, ...traffic };
 }
 
 export function createRuntime<T extends Ticket>(options: EngineOptions, ports: Ports<T>): Runtime<T> {
@@ -91,7 +91,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #checkpoints: Checkpoints;
   readonly #comparison: Comparison;
   /** In Byzantine mode. */
-  readonly #payloads: PayloadPace | undefined;
+  readonly #payloads: PayloadRateLimit | undefined;
   readonly #signer: Signer | undefined;
   readonly #certifier: Certifier | undefined;
   readonly counters: Counters;
@@ -101,8 +101,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #now: Millis = 0;
   #isRunning = false;
   #isStopped = false;
-  #isPlanned = false;
-  #isTurning = false;
+  #isScheduled = false;
+  #isIterating = false;
   #isSyncing = false;
   #keepAliveAt: Millis = 0;
   /** The time of the loop's timer. */
@@ -128,11 +128,11 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const { committee, rules, self, tuning } = options;
     this.#options = options;
     this.#ports = ports;
-    this.#submissions = new Submissions<T>(committee.members.length, rules, tuning, () => this.#plan());
-    const { links, log, machine, mark = () => undefined } = ports;
-    this.#core = new EpochCore(options, this.#submissions, mark, ports.accepted);
+    this.#submissions = new Submissions<T>(committee.members.length, rules, tuning, () => this.#schedule());
+    const { links, blockLog, machine, trace = () => undefined } = ports;
+    this.#core = new EpochCore(options, this.#submissions, trace, ports.accepted);
     this.counters = ports.counters ?? newCounters();
-    this.#appliedPoint = this.#core.log.point;
+    this.#appliedPoint = this.#core.committer.point;
     this.#clock = new ClusterClock(committee, self);
     const core = this.#core;
     const send = (to: AuthorIndex, message: Message) => this.#send(to, message);
@@ -140,29 +140,29 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#reads = new Reads(core, send);
     this.#fetcher = new Fetcher(core, send);
     this.#catchUp = new CatchUp(core, send);
-    const budgets = new Budgets(committee.members.length, tuning, mark);
-    this.#recovery = new Recovery(core, log, send, (lastRound) => this.#signer?.mayHaveSigned(lastRound));
+    const budgets = new Budgets(committee.members.length, tuning, trace);
+    this.#recovery = new Recovery(core, blockLog, send, (lastRound) => this.#signer?.mayHaveSigned(lastRound));
     const crypto = committee.fault.byzantine === 0 ? undefined : ports.crypto;
-    const checkpoints = new Checkpoints(core, log);
+    const checkpoints = new Checkpoints(core, blockLog);
     this.#checkpoints = checkpoints;
-    const readDone = () => this.#plan();
+    const readDone = () => this.#schedule();
     this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, checkpoints, readDone }, send);
     this.#comparison = new Comparison(core, ports, () => this.#progress === "working");
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto, this.counters);
-    const payloads = (this.#payloads = new PayloadPace(committee, self, tuning, machine));
+    const payloads = (this.#payloads = new PayloadRateLimit(committee, self, tuning, machine));
     const broadcast = (message: Message) => this.#broadcast(encodeMessage(message));
-    this.#signer = new Signer(core, this.#clock, { broadcast, log, payloads, signatures }, send);
+    this.#signer = new Signer(core, this.#clock, { broadcast, blockLog, payloads, signatures }, send);
     const withheld = new WithheldBlocks(core, send);
     this.#certifier = new Certifier(core, this.#signer, { budgets, crypto, links, signatures, withheld });
   }
 
   get #isRestoring(): boolean {
-    return this.#isCopying || this.#core.log.isRestoring || this.#catchUp.needsState(this.#now);
+    return this.#isCopying || this.#core.committer.isRestoring || this.#catchUp.needsState(this.#now);
   }
 
   get logTime(): Millis {
-    return this.#core.log.point.time;
+    return this.#core.committer.point.time;
   }
 
   get time(): Millis {
@@ -187,7 +187,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   get stateIndexMin(): CommitIndex {
-    return Math.max(this.#core.log.point.index + 1, this.#ports.machine.index);
+    return Math.max(this.#core.committer.point.index + 1, this.#ports.machine.index);
   }
 
   start(start: Start<T>): void {
@@ -195,7 +195,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (start.unfinished !== undefined) this.#takeOver(start.unfinished);
     // A process that was killed may have written records that only the page cache holds. Own blocks among them must not count
     // before they are durable.
-    this.#ports.log.sync(() => {
+    this.#ports.blockLog.sync(() => {
       if (!this.#isStopped) this.#begin(start);
     });
   }
@@ -236,10 +236,11 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
    * include such blocks, or if their commands belong to the next epoch.
    */
   orderUndecided(): readonly EngineCommit[] {
-    const { log } = this.#core;
+    const { committer } = this.#core;
     const { index, isSealed } = this.#ports.machine;
     const commits: EngineCommit[] = [];
-    if (isSealed !== true && !log.isRestoring && log.point.index === index) log.orderOpen(commits);
+    if (isSealed !== true && !committer.isRestoring && committer.point.index === index)
+      committer.orderRemaining(commits);
     return commits;
   }
 
@@ -267,28 +268,28 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (this.availability !== "ready" && this.availability !== "overloaded") read.fail();
     else {
       this.#reads.add(read);
-      this.#plan();
+      this.#schedule();
     }
   }
 
   advanceTime(until: Millis): void {
     this.#timeAsked = Math.max(this.#timeAsked, until);
-    this.#plan();
+    this.#schedule();
   }
 
   linkUp(member: AuthorIndex): void {
-    this.#core.pace.setLinked(member, true);
+    this.#core.pacemaker.setLinked(member, true);
     if (this.#isRunning) this.#sendHeads(member);
-    this.#plan();
+    this.#schedule();
   }
 
   linkDown(member: AuthorIndex): void {
-    this.#core.pace.setLinked(member, false);
+    this.#core.pacemaker.setLinked(member, false);
     this.#answers.linkDown(member);
     this.#catchUp.linkDown(member);
     this.#recovery.linkDown(member);
     this.#clock.linkDown(member, this.#ports.loop.now(), this.#ports.loop.wall());
-    this.#plan();
+    this.#schedule();
   }
 
   receive(from: AuthorIndex, frame: Uint8Array): void {
@@ -300,55 +301,55 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const decoded =
       frame[0] === BLOCK_KIND ? decodeBlock(frame, committee, rules, form) : decodeMessage(frame, form.members);
     if (decoded === undefined) {
-      this.#core.mark("frame-malformed", { member: from, kind: frame[0] ?? 0, bytes: frame.length });
+      this.#core.trace("frame-malformed", { member: from, kind: frame[0] ?? 0, bytes: frame.length });
       return;
     }
     if (decoded instanceof Block) this.#receiveBlock(from, decoded);
     else this.#handle(from, decoded);
-    this.#plan();
+    this.#schedule();
   }
 
   #receiveBlock(from: AuthorIndex, block: Block): void {
     this.counters.blocks += 1;
     this.#catchUp.progress(from, this.#now);
-    if (this.#certifier === undefined) this.#core.intake.offer(block, from);
+    if (this.#certifier === undefined) this.#core.blockManager.offer(block, from);
     else this.#certifier.receive(block, from, this.#now);
   }
 
-  /** Whether so many blocks wait for the state's disk that the replica must drop new ones. */
+  /** Whether this many blocks wait for the state's disk that the replica must drop new ones. */
   get #isFull(): boolean {
     return this.#progress === "waiting" && this.#core.dag.bytes > 2 * this.#options.tuning.blockBytesMax;
   }
 
   stateDurable(index: CommitIndex): void {
     this.#checkpoints.stateDurable(index);
-    if (this.#progress === "waiting") this.#plan();
+    if (this.#progress === "waiting") this.#schedule();
   }
 
   graph(from: Round): readonly GraphRound[] {
-    const { committee, dag, log } = this.#core;
-    return graphOf(committee, dag, log, from);
+    const { committee, dag, committer } = this.#core;
+    return graphOf(committee, dag, committer, from);
   }
 
   status(): RuntimeStatus {
-    const { dag, log, own, pace } = this.#core;
+    const { dag, committer, own, pacemaker } = this.#core;
     const { loop } = this.#ports;
     const now = loop.now();
     return {
       availability: this.availability,
       isRestoring: this.#isRestoring,
-      divergence: this.#comparison.verdict,
+      divergence: this.#comparison.divergence,
       round: own.durableRound,
       isWriting: own.isWriting,
-      undecidedRound: log.undecidedRound,
+      undecidedRound: committer.undecidedRound,
       roundsBehind: this.#catchUp.roundsBehind,
-      commitIndex: log.point.index,
-      logTime: log.point.time,
+      commitIndex: committer.point.index,
+      logTime: committer.point.time,
       waitingBytes: this.#submissions.waitingBytes,
       members: this.#options.committee.members.map((_, member) => ({
-        linked: member === this.#options.self || pace.linked[member]!,
+        linked: member === this.#options.self || pacemaker.linked[member]!,
         round: dag.headRound(member),
-        ownsSlots: log.slots.owns(member),
+        ownsSlots: committer.slots.owns(member),
         isIgnored: this.#certifier?.isIgnored[member] === true,
         equivocations: this.#signer?.equivocations[member] ?? 0,
         recovers: member === this.#options.self ? this.#recovery.isActive : this.#recovery.isRecovering(member, now),
@@ -379,16 +380,16 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #begin({ begun, records, restored }: Start<T>): void {
     this.#now = this.#ports.loop.now();
     this.#load(records);
-    const { log, mark, own } = this.#core;
-    if (log.isRestoring) mark("snapshot-resumed", { commit: log.point.index });
-    if (restored !== undefined && restored.index > log.point.index)
+    const { committer, trace, own } = this.#core;
+    if (committer.isRestoring) trace("snapshot-resumed", { commit: committer.point.index });
+    if (restored !== undefined && restored.index > committer.point.index)
       this.#continueAfter(restored, [], this.#now + replayMs(0));
-    if (own.proposed !== undefined) mark("proposal-resumed", { round: own.proposed.round });
+    if (own.proposed !== undefined) trace("proposal-resumed", { round: own.proposed.round });
     this.#isRunning = true;
     this.#comparison.started();
     this.#clock.committed(this.logTime, this.#now);
     this.#sendKeepAlives();
-    this.#plan();
+    this.#schedule();
     begun?.();
   }
 
@@ -400,9 +401,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     let base: Checkpoint | undefined;
     for (const { bytes, position } of records) {
       const found = blocksIn(bytes).filter((each) => isBlock(each, committee.epoch, committee.members.length));
-      if (bytes[0] === RECOVERY_KIND) this.#recovery.found(bytes);
-      else if (bytes[0] === VERDICT_KIND) this.#comparison.found(bytes);
-      else if (bytes[0] === SIGNED_KIND) this.#signer?.found(bytes);
+      if (bytes[0] === RECOVERY_RECORD) this.#recovery.found(bytes);
+      else if (bytes[0] === DIVERGENCE_RECORD) this.#comparison.found(bytes);
+      else if (bytes[0] === SIGNED_RECORD) this.#signer?.found(bytes);
       else if (found.length > 0)
         for (const each of found) {
           const block = new Block(each, committee.members.length);
@@ -429,7 +430,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#checkpointTime = base.point.time;
     }
     for (const [at, block] of blocks.entries()) {
-      core.intake.offer(block, block.author);
+      core.blockManager.offer(block, block.author);
       if (at % START_BATCH === 0) this.#catchUpWithLog();
     }
     this.#catchUpWithLog();
@@ -437,40 +438,40 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   /**
    * Makes the commits of the loaded blocks again. The state may already include them. If the state must be flushed first, later
-   * turns apply the rest: after a snapshot, the log can be far ahead of the state.
+   * iterations apply the rest: after a snapshot, the log can be far ahead of the state.
    */
   #catchUpWithLog(): void {
-    this.#core.turn(this.#now, undefined);
+    this.#core.iterate(this.#now, undefined);
     while (this.#core.commits.length > 0 && this.#progress !== "waiting") this.#applyCommits();
   }
 
-  #plan(): void {
-    if (this.#isPlanned || !this.#isRunning) return;
-    this.#isPlanned = true;
+  #schedule(): void {
+    if (this.#isScheduled || !this.#isRunning) return;
+    this.#isScheduled = true;
     this.#ports.loop.defer(this.#run);
   }
 
   readonly #run = (): void => {
-    this.#isPlanned = false;
-    this.#turn();
+    this.#isScheduled = false;
+    this.#iterate();
   };
 
-  #turn(): void {
+  #iterate(): void {
     if (!this.#isRunning) return;
     const { links, loop } = this.#ports;
-    this.#isTurning = true;
-    this.counters.turns += 1;
+    this.#isIterating = true;
+    this.counters.iterations += 1;
     this.#now = loop.now();
     const time = this.#clock.time(this.#now, loop.wall());
     if (this.#core.own.isLogShort) this.#recovery.begin();
     this.#checkAvailability(time);
     for (let isSynced = true; isSynced && this.#isRunning; ) {
-      this.#certifier?.turn(this.#now);
-      this.#core.turn(this.#now, time, this.#clock.aheadMs);
+      this.#certifier?.certify(this.#now);
+      this.#core.iterate(this.#now, time, this.#clock.aheadMs);
       this.#clock.committed(this.logTime, this.#now);
       this.#appendRecords();
       this.#signer?.run(this.#now, loop.wall());
-      // If the sync completes synchronously, own blocks count in the same turn.
+      // If the sync completes synchronously, own blocks count in the same iteration.
       isSynced = this.#sync();
       this.#sendOwnBlocks();
       links.flush();
@@ -481,11 +482,11 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     // The next epoch may have acknowledged writes already, so a sealed state answers no read.
     const isReadable = this.#progress !== "working" && this.isOpenToReads;
     this.#reads.run(loop, isReadable ? this.#ports.machine.index : undefined);
-    if (this.#reads.isWaiting && isReadable) this.#plan();
+    if (this.#reads.isWaiting && isReadable) this.#schedule();
     this.#runPeriodic();
     links.flush();
-    this.#core.pace.measuredTurn(loop.now() - this.#now);
-    this.#isTurning = false;
+    this.#core.pacemaker.measuredIteration(loop.now() - this.#now);
+    this.#isIterating = false;
     this.#setTimer(time);
   }
 
@@ -498,7 +499,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#recovery.appended();
   }
 
-  readonly #append = (round: Round, bytes: Uint8Array): number => this.#ports.log.append(round, bytes);
+  readonly #append = (round: Round, bytes: Uint8Array): number => this.#ports.blockLog.append(round, bytes);
 
   /** Starts a sync if a record needs one. Returns whether the sync has already completed. */
   #sync(): boolean {
@@ -506,22 +507,22 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const isWriting = core.own.isWriting || this.#comparison.isWriting || this.#signer?.isWriting(this.#now) === true;
     if (this.#isSyncing || !isWriting) return false;
     this.#comparison.isWriting = false;
-    const { loop, log } = this.#ports;
+    const { loop, blockLog } = this.#ports;
     const upTo = core.own.round;
     const keepCheckpoints = this.#checkpoints.syncing();
     const sendSignatures = this.#signer?.release();
     const startedAt = loop.now();
     this.#isSyncing = true;
     this.counters.syncs += 1;
-    log.sync(() => {
+    blockLog.sync(() => {
       this.#isSyncing = false;
-      core.pace.measuredSync(loop.now() - startedAt);
+      core.pacemaker.measuredSync(loop.now() - startedAt);
       if (this.#isStopped) return;
       keepCheckpoints();
       core.durable(upTo);
-      this.#certifier?.turn(this.#now);
+      this.#certifier?.certify(this.#now);
       sendSignatures?.();
-      if (!this.#isTurning) this.#turn();
+      if (!this.#isIterating) this.#iterate();
     });
     return !this.#isSyncing;
   }
@@ -534,14 +535,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   #broadcast(frame: Uint8Array): void {
-    for (const [member, isLinked] of this.#core.pace.linked.entries()) {
+    for (const [member, isLinked] of this.#core.pacemaker.linked.entries()) {
       if (!isLinked) continue;
       this.counters.frames += 1;
       this.#ports.links.send(member, "blocks", frame);
     }
   }
 
-  /** Applies commits for at most `APPLY_MS_MAX`. The remaining work waits for the next turn if memory allows. */
+  /** Applies commits for at most `APPLY_MS_MAX`. The remaining work waits for the next iteration if memory allows. */
   #applyCommits(): void {
     const { commits, dag } = this.#core;
     if (commits.length === 0) return;
@@ -565,12 +566,12 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       if (this.#progress !== "done") break;
       this.#applied(commit);
       applied += 1;
-      // Reads can run only between commits, so end the turn after a commit that took several turns.
+      // Reads can run only between commits, so end the iteration after a commit that took several iterations.
       if ((isResumed && mayWait) || (applied < commits.length && loop.now() >= until)) break;
     }
     this.#core.applied(applied);
     this.#core.trim(blockBytesMax);
-    if (commits.length > 0 && this.#progress !== "waiting") this.#plan();
+    if (commits.length > 0 && this.#progress !== "waiting") this.#schedule();
   }
 
   isBeyondEpoch({ index }: EngineCommit): boolean {
@@ -609,15 +610,15 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   setCopying(isCopying: boolean): void {
-    if (isCopying !== this.#isCopying) this.#plan();
+    if (isCopying !== this.#isCopying) this.#schedule();
     this.#isCopying = isCopying;
   }
 
   restored(point: CommitPoint, keepers: readonly AuthorIndex[], keptMs: Millis): void {
     this.needsState = false;
     this.#continueAfter(point, keepers, this.#ports.loop.now() + keptMs);
-    this.#core.mark("snapshot-restored", { commit: point.index });
-    this.#plan();
+    this.#core.trace("snapshot-restored", { commit: point.index });
+    this.#schedule();
   }
 
   #continueAfter(point: CommitPoint, keepers: readonly AuthorIndex[], keptUntil: Millis): void {
@@ -653,7 +654,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   #sendKeepAlives(): void {
     this.#keepAliveAt = this.#now + this.#options.tuning.keepAliveMs;
-    for (const [member, isLinked] of this.#core.pace.linked.entries()) if (isLinked) this.#sendHeads(member);
+    for (const [member, isLinked] of this.#core.pacemaker.linked.entries()) if (isLinked) this.#sendHeads(member);
   }
 
   #handle(from: AuthorIndex, message: Message): void {
@@ -661,9 +662,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const core = this.#core;
     switch (message.kind) {
       case HEADS: {
-        const { checkpoint, digest, echo, heldMs, rounds, sentAt, wall } = message;
+        const { digestIndex, digest, echo, heldMs, rounds, sentAt, wall } = message;
         const trip = this.#roundTrips.received(from, { echo, heldMs, sentAt }, now);
-        core.pace.measuredMessage(this.#roundTrips.messageMs);
+        core.pacemaker.measuredMessage(this.#roundTrips.messageMs);
         this.#clock.measured(from, wall, now, trip, this.#ports.loop.wall());
         this.#clock.counted(from, message.count, now);
         this.#clock.reported(from, message.majority, now);
@@ -672,14 +673,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         // round.
         if (this.#certifier === undefined) core.own.reported(rounds[core.self]!);
         this.#catchUp.reported(from, rounds);
-        this.#comparison.reported(from, checkpoint, digest);
+        this.#comparison.reported(from, digestIndex, digest);
         if (echo === 0) this.#sendHeads(from);
         break;
       }
       case WANT:
         this.#answers.want(from, message);
         break;
-      case END:
+      case SYNC_DONE:
         if (this.#catchUp.isSource(from)) this.#catchUp.ended(from, message.outcome, message.position, now);
         break;
       case FETCH:
@@ -711,8 +712,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   #checkAvailability(time: Millis | undefined): void {
-    const { committee, pace } = this.#core;
-    if (pace.linkedStake >= committee.thresholds.quorum && time !== undefined)
+    const { committee, pacemaker } = this.#core;
+    if (pacemaker.linkedStake >= committee.thresholds.quorum && time !== undefined)
       this.#quorumLostAt = Number.POSITIVE_INFINITY;
     else this.#quorumLostAt = Math.min(this.#quorumLostAt, this.#now);
     if (this.#quorumLostAt > this.#now) this.#patienceMs = QUORUM_PATIENCE_MS;
@@ -721,11 +722,11 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#submissions.isHeld = this.#quorumLostAt <= this.#now || isBusy || this.#commandsAllowedAt > this.#now;
     const isServing = this.availability === "ready" || this.availability === "overloaded";
     if (this.#comparison.decide(this.#now, isServing)) {
-      // The other members get the digest before this replica stops, and the next turn syncs the verdict at the latest.
+      // The other members get the digest before this replica stops, and the next iteration syncs the divergence at the latest.
       this.#keepAliveAt = this.#now;
-      this.#plan();
+      this.#schedule();
     }
-    if (this.#comparison.verdict !== undefined) this.availability = "diverged";
+    if (this.#comparison.divergence !== undefined) this.availability = "diverged";
     else if (this.#recovery.isActive || this.#isRestoring) this.availability = "recovering";
     else if (this.#now >= this.#quorumLostAt + this.#patienceMs) this.availability = "no-quorum";
     else this.availability = this.#submissions.isOverloaded ? "overloaded" : "ready";
@@ -742,11 +743,11 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   #setTimer(time: Millis | undefined): void {
     const { committee, self } = this.#options;
-    const { log, pace } = this.#core;
+    const { committer, pacemaker } = this.#core;
     const deadline = this.#clock.commitAt(this.#ports.machine.nextDeadline);
-    const turn = Number.isFinite(deadline) ? (self + Math.floor(deadline)) % committee.members.length : 0;
-    const isAsked = this.#timeAsked > log.point.time;
-    const timeWanted = isAsked ? this.#timeAsked : deadline + turn * DEADLINE_STAGGER_MS;
+    const rank = Number.isFinite(deadline) ? (self + Math.floor(deadline)) % committee.members.length : 0;
+    const isAsked = this.#timeAsked > committer.point.time;
+    const timeWanted = isAsked ? this.#timeAsked : deadline + rank * DEADLINE_STAGGER_MS;
     this.#core.wantTime(timeWanted);
     const isDue = time !== undefined && timeWanted > time;
     const allowedAt = this.#commandsAllowedAt;
@@ -755,7 +756,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#quorumLostAt + this.#patienceMs > this.#now
         ? this.#quorumLostAt + this.#patienceMs
         : Number.POSITIVE_INFINITY,
-      pace.wakeAt,
+      pacemaker.wakeAt,
       allowedAt > this.#now ? allowedAt : Number.POSITIVE_INFINITY,
       isDue ? this.#now + timeWanted - time : Number.POSITIVE_INFINITY,
       this.#reads.wakeAt,
@@ -782,12 +783,12 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const wall = loop.wall();
     const clocks = { wall, count: this.#clock.count(now), majority: this.#clock.majority(now, wall) };
     const times = { ...this.#roundTrips.stamp(to, now), ...clocks };
-    this.#send(to, { kind: HEADS, rounds: this.#heads(), ...times, checkpoint: index, digest });
+    this.#send(to, { kind: HEADS, rounds: this.#heads(), ...times, digestIndex: index, digest });
   }
 
   #send(to: AuthorIndex, message: Message): void {
     this.counters.frames += 1;
     // The end of an answer must not overtake its blocks.
-    this.#ports.links.send(to, message.kind === END ? "bulk" : "blocks", encodeMessage(message));
+    this.#ports.links.send(to, message.kind === SYNC_DONE ? "bulk" : "blocks", encodeMessage(message));
   }
 }

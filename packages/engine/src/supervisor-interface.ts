@@ -15,12 +15,11 @@ import type {
   Proof,
   Round,
 } from "@quorate/core";
-import type { MarkListener } from "./marks.ts";
 import type { Rules, Tuning } from "./options.ts";
 import type {
+  BlockLog,
   Channel,
   Links,
-  Log,
   LogRecord,
   Loop,
   StateMachine,
@@ -29,6 +28,7 @@ import type {
   Ticket,
 } from "./ports.ts";
 import type { Runtime, RuntimeStatus } from "./runtime-interface.ts";
+import type { Tracer } from "./trace-events.ts";
 
 export interface SupervisorOptions {
   /** The hash of the genesis, in hex. */
@@ -85,27 +85,27 @@ export type Forwarded =
 export interface SupervisorPorts<T extends Ticket = Ticket> {
   readonly loop: Loop;
   /** One log for all epochs. The round of a record is `epoch * 2 ** 31 + round`. */
-  readonly log: Log;
+  readonly blockLog: BlockLog;
   /** By member number. */
   readonly links: Links;
   readonly machine: SupervisedMachine<T>;
   readonly keys: Keys;
   /** Appends the certificate that ends an epoch to a list that is never deleted. It is durable when this returns. */
-  keepEnd(end: Uint8Array): void;
+  keepCertificate(certificate: Uint8Array): void;
   /** Runs a command that an observer has forwarded, like that of an own client. `answer` may be called before this returns. */
   execute(command: Uint8Array, answer: (result: Forwarded) => void, from: MemberNumber): void;
   /** See `Ports.accepted`. */
   readonly accepted?: (payload: Uint8Array) => void;
   /** Called when `epoch`, `self`, `role` or `peers` may have changed. */
   changed?(): void;
-  readonly mark?: MarkListener;
+  readonly trace?: Tracer;
 }
 
 export interface SupervisorStart {
   /** All records of the log, in order. */
   readonly records: Iterable<LogRecord>;
   /** All arguments of `keepEnd`, in order. */
-  readonly ends: readonly Uint8Array[];
+  readonly certificates: readonly Uint8Array[];
 }
 
 /**
@@ -191,11 +191,11 @@ export interface Supervisor<T extends Ticket = Ticket>
   forward(command: Uint8Array, answer: (result: Forwarded) => void): void;
   receive(from: MemberNumber, frame: Uint8Array, channel: Channel): void;
   /** The certificates that end this epoch and later ones. They prove themselves, so any process may get them. */
-  endsFrom(epoch: number): readonly Uint8Array[];
+  certificatesFrom(epoch: number): readonly Uint8Array[];
   /** Takes a certificate from any source. Returns whether it is valid and ends the newest known epoch. */
-  takeEnd(end: Uint8Array): boolean;
+  takeCertificate(certificate: Uint8Array): boolean;
   /**
-   * Asks the members for a certificate that covers this entry of the own chain. The proof has the End certificates of `fromEpoch` and
+   * Asks the members for a certificate that covers this entry of the own chain. The proof has the epoch certificates of `fromEpoch` and
    * later epochs. `answer` is called once, with undefined if no quorum has signed in time.
    */
   prove(entry: number, fromEpoch: number, answer: (proof: Proof | undefined) => void): void;

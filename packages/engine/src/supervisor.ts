@@ -20,51 +20,22 @@ import type {
   Proof,
   Round,
 } from "@quorate/core";
-import type { GraphRound } from "./dag/graph.ts";
 import { Attester, statementOf } from "./epochs/attestations.ts";
-import { Ends, stakeOf } from "./epochs/ends.ts";
+import { EpochChain, stakeOf } from "./epochs/epoch-chain.ts";
 import {
+  blockLogOf,
   commitOf,
   cryptoOf,
   firstRoundOf,
   hasRunAfter,
   linksOf,
-  logOf,
   loopOf,
   machineOf,
   recordsAfter,
   recordsOf,
 } from "./epochs/epoch-ports.ts";
 import { Follower } from "./epochs/follower.ts";
-import {
-  ATTEST,
-  ATTESTATION,
-  CHOICE,
-  CHUNK_REQUEST,
-  CHUNKS,
-  type Claim,
-  CONFIRM,
-  decodeFrame,
-  END_CERTIFICATE,
-  END_SIGNATURE,
-  FOLLOW,
-  FORWARD,
-  FORWARDED,
-  type Frame,
-  type FrameOf,
-  isSupervisorFrame,
-  NO_OFFER,
-  NO_TARGET,
-  PAGE,
-  PAGE_REQUEST,
-  POSITION,
-  PROGRESS,
-  type Question,
-  READY,
-  RELEASE,
-  TARGET,
-  TARGET_REQUEST,
-} from "./epochs/frames.ts";
+import { type Claim, decodeFrame, type Frame, type FrameOf, type Question } from "./epochs/frames.ts";
 import { Handover } from "./epochs/handover.ts";
 import { Health } from "./epochs/health.ts";
 import { type EpochPoint, History, pointOf } from "./epochs/history.ts";
@@ -72,14 +43,38 @@ import { FIRST_POSITION, Link, Peers } from "./epochs/peers.ts";
 import { Prover } from "./epochs/prover.ts";
 import { Reports, type ReportTicket } from "./epochs/reports.ts";
 import { Source } from "./epochs/source.ts";
+import {
+  ATTEST,
+  ATTESTATION,
+  CHOICE,
+  CHUNK_REQUEST,
+  CHUNKS,
+  CONFIRM,
+  EPOCH_CERTIFICATE,
+  EPOCH_SIGNATURE,
+  FOLLOW,
+  FORWARD,
+  FORWARDED,
+  isSupervisorFrame,
+  NO_OFFER,
+  NO_TARGET,
+  PAGE,
+  PAGE_REQUEST,
+  POSITION,
+  PROGRESS,
+  READY,
+  RELEASE,
+  TARGET,
+  TARGET_REQUEST,
+} from "./frame-kinds.ts";
 import type { ReplyTicket } from "./machine-adapter.ts";
-import type { MarkListener } from "./marks.ts";
 import { ForwardedRequests } from "./observers/forwarded-requests.ts";
 import { AGE_MS_MAX, CURRENT_MS, Observation } from "./observers/observation.ts";
 import { oldestResumable } from "./order/checkpoints.ts";
-import type { Channel, Counters, LogRecord, Read } from "./ports.ts";
+import type { GraphRound } from "./order/graph.ts";
+import type { Channel, CommandWriter, Counters, LogRecord, Read } from "./ports.ts";
 import { createRuntime, HANDOVER_PATIENCE_MS, newCounters } from "./runtime.ts";
-import type { Availability, CommandWriter, Runtime, RuntimeStatus } from "./runtime-interface.ts";
+import type { Availability, Runtime, RuntimeStatus } from "./runtime-interface.ts";
 import type {
   Forwarded,
   Peer,
@@ -92,6 +87,7 @@ import type {
   TransferStatus,
 } from "./supervisor-interface.ts";
 import { replayMs } from "./sync/catch-up.ts";
+import type { Tracer } from "./trace-events.ts";
 import { type Restored, StateReceiver } from "./transfer/state-receiver.ts";
 import { StateSource } from "./transfer/state-source.ts";
 import { encodeTargetRecord, isTargetRecord, restoredPoint } from "./transfer/target-record.ts";
@@ -126,8 +122,8 @@ interface Running<Reply> {
 export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   readonly #options: SupervisorOptions;
   readonly #ports: SupervisorPorts<ReplyTicket<Reply>>;
-  readonly #mark: MarkListener;
-  readonly #ends: Ends;
+  readonly #trace: Tracer;
+  readonly #epochs: EpochChain;
   readonly #peers: Peers;
   readonly #history: History<ReplyTicket<Reply>>;
   readonly #handover: Handover<ReplyTicket<Reply>>;
@@ -163,33 +159,33 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   /** The members that have run the newest epoch. */
   readonly #started = new Set<MemberNumber>();
   /** The last epoch whose members are known to run without this replica. */
-  #succeededEpoch = -1;
+  #startedEpoch = -1;
   /** The last epoch that was reported as weaker than the configured minimum. */
   #weakEpoch = -1;
   /** The last runtime's time minus the wall clock, and its lead over the wall clocks. */
   #clock = { offset: 0, aheadMs: 0 };
   #timeAsked: Millis = 0;
-  #isPlanned = false;
+  #isScheduled = false;
   /** The loop has one timer. It serves the runtime and the supervisor. */
   #runtimeTimer: { readonly time: Millis; readonly run: () => void } | undefined;
   #wakeAt: Millis = Number.POSITIVE_INFINITY;
 
   constructor(options: SupervisorOptions, ports: SupervisorPorts<ReplyTicket<Reply>>) {
     const { cluster, first, rules, tuning } = options;
-    const { keys, links, loop, machine, mark = () => undefined } = ports;
+    const { keys, links, loop, machine, trace = () => undefined } = ports;
     this.#options = options;
     this.#ports = ports;
-    this.#mark = mark;
+    this.#trace = trace;
     this.#durableIndex = machine.index;
-    const ends = (this.#ends = new Ends(cluster, first, keys));
-    const peers = (this.#peers = new Peers(ends, links));
+    const epochs = (this.#epochs = new EpochChain(cluster, first, keys));
+    const peers = (this.#peers = new Peers(epochs, links));
     const { send } = peers;
     const history = (this.#history = new History(ports, tuning.followedBytesMax, (isNew) => this.#advanced(isNew)));
     const handover = (this.#handover = new Handover(first.members.length, rules, tuning));
-    const common = { ends, history, keys, mark, send, sign: this.#sign };
+    const common = { epochs, history, keys, trace, send, sign: this.#sign };
     const observation = (this.#observation = new Observation({
       ...common,
-      log: ports.log,
+      blockLog: ports.blockLog,
       loop,
       peers,
       tuning,
@@ -241,7 +237,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       isObserver: (peer) => peers.roleOf(peer) === "observer" && this.#removalOf(peer) === 0,
       // A feeder forwards only while it is up to date.
       isRecent: () => this.role === "observer" || this.time - history.time < CURRENT_MS,
-      sent: () => this.#plan(),
+      sent: () => this.#schedule(),
     });
     this.#prover = new Prover({ ...common, cluster, chain: () => machine.chain });
     this.#attester = new Attester({
@@ -255,11 +251,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         ? this.forward(command, ({ kind }) => (kind === "done" ? ticket.reply() : ticket.fail()))
         : this.#running.runtime.submit(command, ticket);
     this.#reports = new Reports(options, { ...common, submit, isDurable: (index) => this.#isDurable(index) });
-    this.#findPlace();
+    this.#updateRole();
   }
 
   get epoch(): Epoch {
-    return this.#ends.epoch;
+    return this.#epochs.epoch;
   }
 
   get peers(): readonly Peer[] {
@@ -322,8 +318,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return this.#running?.runtime.aheadMs ?? this.#clock.aheadMs;
   }
 
-  start({ ends, records }: SupervisorStart): void {
-    for (const end of ends) this.#ends.add(end);
+  start({ certificates, records }: SupervisorStart): void {
+    for (const certificate of certificates) this.#epochs.add(certificate);
     this.#records = [...records];
     if (this.#records.length > 0) this.#log = "used";
     this.#provenRound = provenRoundOf(this.#records);
@@ -332,8 +328,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#checkResumable();
     this.#state = "started";
     this.#stateReceiver.start(this.#ports.loop.now());
-    this.#findPlace();
-    this.#turn();
+    this.#updateRole();
+    this.#iterate();
   }
 
   /**
@@ -342,14 +338,14 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
    */
   #checkResumable(): void {
     const { epoch } = this;
-    const log = logOf(epoch, this.#ports.log, () => undefined);
+    const blockLog = blockLogOf(epoch, this.#ports.blockLog, () => undefined);
     const limits = { gcDepth: this.#options.rules.gcDepth, members: epoch.members.length };
-    this.#resumableIndex = oldestResumable(recordsOf(epoch, this.#records), log, limits);
+    this.#resumableIndex = oldestResumable(recordsOf(epoch, this.#records), blockLog, limits);
     const { index, membership } = this.#history;
     const lacksCheckpoint = index < this.#resumableIndex && membership.epoch <= epoch.epoch;
     // A runtime starts only when the first state of its epoch is durable. So a state of an earlier epoch is an old copy.
     if (!(lacksCheckpoint || hasRunAfter(membership, this.#records)) || this.isStateDiscarded) return;
-    this.#mark("state-behind-log", { commit: index, needed: Math.max(this.#resumableIndex, epoch.start) });
+    this.#trace("state-behind-log", { commit: index, needed: Math.max(this.#resumableIndex, epoch.start) });
     this.#follower.discardState();
   }
 
@@ -386,10 +382,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     (this.#serving ?? (this.#forwards() ? this.#observation.forwarder : this.#handover)).read(read);
   }
 
-  /** Whether the forwarder takes a request now. If so, it sends the request in the next turn. */
+  /** Whether the forwarder takes a request now. If so, it sends the request in the next iteration. */
   #forwards(): boolean {
     if (this.#state !== "started" || !this.#observation.isCurrent) return false;
-    this.#plan();
+    this.#schedule();
     return true;
   }
 
@@ -424,7 +420,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   receive(from: MemberNumber, bytes: Uint8Array, channel: Channel): void {
     const link = this.#peers.linked.get(from);
     if (link === undefined || this.#state !== "started") return;
-    if (!link.hasSpoken && this.epoch.epoch > 0) this.#plan();
+    if (!link.hasSpoken && this.epoch.epoch > 0) this.#schedule();
     link.hasSpoken = true;
     if (!isSupervisorFrame(bytes)) {
       const index = this.isInEpoch(link, channel) ? this.#running?.indexes.get(from) : undefined;
@@ -432,9 +428,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       return;
     }
     const frame = link.isIgnored ? undefined : decodeFrame(bytes);
-    if (frame === undefined) this.#mark("frame-malformed", { member: from, kind: bytes[0]!, bytes: bytes.length });
+    if (frame === undefined) this.#trace("frame-malformed", { member: from, kind: bytes[0]!, bytes: bytes.length });
     else this.#handle(from, link, frame, channel);
-    this.#plan();
+    this.#schedule();
   }
 
   /** Whether the next frame on this channel belongs to the newest epoch. */
@@ -446,22 +442,22 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#durableIndex = Math.max(this.#durableIndex, index);
     this.#stateSource.flushed();
     this.#running?.runtime.stateDurable(Math.min(index, this.#stateSource.pinnedIndex(this.#ports.loop.now())));
-    if (this.#running === undefined || this.#isSealed) this.#plan();
+    if (this.#running === undefined || this.#isSealed) this.#schedule();
   }
 
-  endsFrom(epoch: number): readonly Uint8Array[] {
-    return this.#ends.from(epoch);
+  certificatesFrom(epoch: number): readonly Uint8Array[] {
+    return this.#epochs.from(epoch);
   }
 
-  takeEnd(end: Uint8Array): boolean {
-    return this.#state === "started" && this.#ends.check(end) === "valid" && this.#endEpoch(end);
+  takeCertificate(certificate: Uint8Array): boolean {
+    return this.#state === "started" && this.#epochs.check(certificate) === "valid" && this.#endEpoch(certificate);
   }
 
   prove(entry: number, fromEpoch: number, answer: (proof: Proof | undefined) => void): void {
     if (this.#state === "started" && this.role === "member")
       this.#prover.request({ entry, fromEpoch, answer }, this.#ports.loop.now());
     else answer(undefined);
-    this.#plan();
+    this.#schedule();
   }
 
   status(): RuntimeStatus {
@@ -478,8 +474,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   witnesses(index: CommitIndex, round: Round): number {
     const { epoch, members, start } = this.epoch;
-    if (this.role === "observer") return membersOfQuorum(this.#ends.committee);
-    if (index > start) return this.#running?.runtime.witnesses(round, members.indexOf(this.#ends.self!)) ?? 0;
+    if (this.role === "observer") return membersOfQuorum(this.#epochs.committee);
+    if (index > start) return this.#running?.runtime.witnesses(round, members.indexOf(this.#epochs.self!)) ?? 0;
     return members.filter(({ number }) => this.#peers.linked.get(number)?.runs(epoch)).length;
   }
 
@@ -517,17 +513,17 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         this.#connect(from, link);
         this.#history.isFollowed = this.#peers.hasFollower;
         break;
-      case END_CERTIFICATE: {
-        const verdict = this.#ends.check(frame.end);
-        if (verdict === "valid") this.#endEpoch(frame.end);
-        link.isIgnored = verdict === "false";
-        if (link.isIgnored) this.#mark("member-ignored", { member: from });
+      case EPOCH_CERTIFICATE: {
+        const validity = this.#epochs.check(frame.certificate);
+        if (validity === "valid") this.#endEpoch(frame.certificate);
+        link.isIgnored = validity === "false";
+        if (link.isIgnored) this.#trace("member-ignored", { member: from });
         break;
       }
-      case END_SIGNATURE:
+      case EPOCH_SIGNATURE:
         if (frame.epoch !== this.epoch.epoch || link.signatureReceived === frame.epoch || role !== "member") break;
         link.signatureReceived = frame.epoch;
-        this.#ends.signed(from, frame.signature);
+        this.#epochs.signed(from, frame.signature);
         break;
       case FOLLOW:
         this.#supply(from, frame, now);
@@ -566,9 +562,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         const learner = this.#history.membership.learners.find(({ number }) => number === from);
         if (learner === undefined) break;
         if (learner.spareAfterMs === 0) this.#reports.promote(learner, frame, now);
-        else if (this.#ends.self !== undefined)
+        else if (this.#epochs.self !== undefined)
           this.#reports.reportDead(
-            this.#ends.self,
+            this.#epochs.self,
             { ...learner, directory: frame.directory },
             this.#health.deadSince(now - learner.spareAfterMs),
             now,
@@ -594,7 +590,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
    * and its thief can waste the time of a copy. A member that has lost its state gets it from the other new members.
    */
   get #needsFormerMembers(): boolean {
-    const { self } = this.#ends;
+    const { self } = this.#epochs;
     if (self === undefined || this.#peers.hasHonestRunner) return false;
     return self.directory === this.#options.directory && this.#lastRunEpoch < this.epoch.epoch;
   }
@@ -610,13 +606,13 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /** Whether this replica may vouch for its state. */
-  get #maySpeak(): boolean {
+  get #maySign(): boolean {
     return this.#maySupply && this.isStateProven;
   }
 
   /** A Byzantine member, or the thief of a removed key, can supply a false state under the rule of an earlier epoch. */
   get isStateProven(): boolean {
-    return this.#provenRound >= firstRoundOf(this.#ends.distrusting);
+    return this.#provenRound >= firstRoundOf(this.#epochs.distrusting);
   }
 
   get isStateDiscarded(): boolean {
@@ -630,18 +626,18 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   get isStateSuspect(): boolean {
     if (this.isStateDiscarded || this.isTooWeak) return true;
     if (this.isStateProven) return false;
-    const isServingInCrashMode = this.#ends.distrusting.fault.byzantine === 0 && serves(this.availability);
+    const isServingInCrashMode = this.#epochs.distrusting.fault.byzantine === 0 && serves(this.availability);
     const least = Math.max(isServingInCrashMode ? 0 : 1, this.#options.tuning.byzantineMin);
-    return this.#ends.bounds.findLast((_, epoch) => firstRoundOf({ epoch }) <= this.#provenRound)! < least;
+    return this.#epochs.bounds.findLast((_, epoch) => firstRoundOf({ epoch }) <= this.#provenRound)! < least;
   }
 
-  /** Keeps a state that has reached the distrusting epoch only if the End before it, or a committee since then, proves the state. */
+  /** Keeps a state that has reached the distrusting epoch only if the epoch certificate before it, or a committee since then, proves the state. */
   #proveState(): void {
-    const [follower, history, { epoch, start }] = [this.#follower, this.#history, this.#ends.distrusting];
+    const [follower, history, { epoch, start }] = [this.#follower, this.#history, this.#epochs.distrusting];
     if (this.isStateProven || follower.isDiscarded || history.index < start) return;
     const isAttested = (follower.restoredIn ?? -1) >= epoch;
-    if (!(history.index === start ? history.digest() === this.#ends.provenDigest : isAttested)) {
-      this.#mark("follower-state-discarded", { epoch, commit: history.index });
+    if (!(history.index === start ? history.digest() === this.#epochs.provenDigest : isAttested)) {
+      this.#trace("follower-state-discarded", { epoch, commit: history.index });
       follower.discardState();
       this.#stopTransfer();
       this.#stateSource.close();
@@ -653,20 +649,20 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     // Queued commits, an open transfer and a commit point may stem from the earlier epoch.
     this.#stopFollowing();
     if (!isAttested) follower.restoredAt = undefined;
-    this.#provenRound = firstRoundOf({ epoch: this.#ends.epochOf(history.index + 1) });
-    this.#ports.log.append(this.#provenRound, BEGUN);
+    this.#provenRound = firstRoundOf({ epoch: this.#epochs.epochOf(history.index + 1) });
+    this.#ports.blockLog.append(this.#provenRound, BEGUN);
     // A runtime syncs the log before it applies a commit. If a follower loses the record, it only takes another snapshot.
-    if (this.role !== "member") this.#ports.log.sync(() => undefined);
-    this.#plan();
+    if (this.role !== "member") this.#ports.blockLog.sync(() => undefined);
+    this.#schedule();
   }
 
   /**
-   * The log can outlive the state or the End that its proof is about. The replica withdraws such a proof durably before it takes
+   * The log can outlive the state or the epoch certificate that its proof is about. The replica withdraws such a proof durably before it takes
    * commits or a state, because these may be false. Returns whether the log allows the replica to take them.
    */
   #limitProof(): boolean {
     const { index } = this.#history;
-    if (this.#provenRound >= firstRoundOf({ epoch: this.#ends.epochOf(index + 1) + 1 })) {
+    if (this.#provenRound >= firstRoundOf({ epoch: this.#epochs.epochOf(index + 1) + 1 })) {
       this.#provenRound = index < this.epoch.start ? 0 : firstRoundOf(this.epoch);
       this.#syncProof();
     }
@@ -681,12 +677,12 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #attest(question: Question): Uint8Array | undefined {
     if (question.topic === "chain") return this.#sign(this.#prover.statement(question.last));
     const claim = this.#history.claim(question);
-    return this.#sign(claim && statementOf(this.#ports.keys, this.#ends.epochOf(claim.last), claim));
+    return this.#sign(claim && statementOf(this.#ports.keys, this.#epochs.epochOf(claim.last), claim));
   }
 
   readonly #sign = (statement: Uint8Array | undefined): Uint8Array | undefined => {
-    const { self } = this.#ends;
-    return statement && self && this.#maySpeak ? this.#ports.keys.sign(self.publicKey, statement) : undefined;
+    const { self } = this.#epochs;
+    return statement && self && this.#maySign ? this.#ports.keys.sign(self.publicKey, statement) : undefined;
   };
 
   /** Whether the state includes the last commit of the newest epoch, and no later one. */
@@ -696,10 +692,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   #advanced(isMembershipNew: boolean): void {
-    if (isMembershipNew) this.#findPlace();
+    if (isMembershipNew) this.#updateRole();
     if (isMembershipNew || this.#source.isWaiting || this.#stateSource.isWaiting || this.#attester.isWaiting)
-      this.#plan();
-    if (this.#levelToReport !== undefined) this.#plan();
+      this.#schedule();
+    if (this.#levelToReport !== undefined) this.#schedule();
   }
 
   get #levelToReport(): LevelSupport | undefined {
@@ -708,8 +704,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /** Derives the role and the peers from the certificates and the state. */
-  #findPlace(): void {
-    const { epoch, lastSeat, self } = this.#ends;
+  #updateRole(): void {
+    const { epoch, lastSeat, self } = this.#epochs;
     const { membership } = this.#history;
     const { keys } = this.#ports;
     const inState = () => [...membership.members, ...membership.learners].find(({ publicKey }) => keys.owns(publicKey));
@@ -718,7 +714,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     else if (lastSeat === undefined) this.role = "learner";
     // Another replica has this seat, with a new key. The old key gets no link, so this replica cannot supply its state.
     else if (epoch.members.some(({ number }) => number === lastSeat.member.number)) this.role = "retired";
-    else if (epoch.epoch === lastSeat.epoch + 1 && this.#succeededEpoch < epoch.epoch) this.role = "leaving";
+    else if (epoch.epoch === lastSeat.epoch + 1 && this.#startedEpoch < epoch.epoch) this.role = "leaving";
     else this.role = epoch.spares.includes(lastSeat.member.number) ? "learner" : "retired";
     if (this.role === "learner" && inState() === undefined) this.#findObserver();
     else this.#observation.end();
@@ -742,7 +738,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   #updateHealth(): void {
-    const { committee, epoch, self } = this.#ends;
+    const { committee, epoch, self } = this.#epochs;
     const isReached = (member: MemberNumber): boolean => member === self?.number || this.#peers.linked.has(member);
     this.#health.update(epoch, committee, isReached, this.#ports.loop.now());
   }
@@ -752,7 +748,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (this.#state !== "started") return;
     const running = this.#running?.isAnnounced === true ? this.#running : undefined;
     // An observer that has just got a seat may lack the last state. The old members must not leave before it has that state.
-    const isObserving = this.#ends.self === undefined && this.#observation.isCurrent;
+    const isObserving = this.#epochs.self === undefined && this.#observation.isCurrent;
     this.#peers.inform(member, link, running !== undefined || isObserving);
     const runs = link.runs(this.epoch.epoch);
     if (runs) this.#started.add(member);
@@ -773,21 +769,21 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#running.runtime.needsState ||
       this.#stateReceiver.isActive
     )
-      this.#plan();
+      this.#schedule();
   }
 
-  #plan(): void {
-    if (this.#isPlanned || this.#state !== "started") return;
-    this.#isPlanned = true;
+  #schedule(): void {
+    if (this.#isScheduled || this.#state !== "started") return;
+    this.#isScheduled = true;
     this.#ports.loop.defer(this.#run);
   }
 
   readonly #run = (): void => {
-    this.#isPlanned = false;
-    if (this.#state === "started") this.#turn();
+    this.#isScheduled = false;
+    if (this.#state === "started") this.#iterate();
   };
 
-  #turn(): void {
+  #iterate(): void {
     const now = this.#ports.loop.now();
     this.#reports.wakeAt = Number.POSITIVE_INFINITY;
     this.#signEnd();
@@ -795,7 +791,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     else this.#supplyRuntime(this.#running, now);
     if (this.#observation.run(now)) {
       this.#ports.changed?.();
-      this.#plan();
+      this.#schedule();
     }
     if (this.#isUnrecorded && this.#running !== undefined) this.#recordDirectory(this.self!, now);
     const report = this.#levelToReport;
@@ -827,26 +823,26 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   #signEnd(): void {
-    const ends = this.#ends;
-    if (ends.self === undefined || !this.#isSealed || !this.#maySpeak) return;
+    const epochs = this.#epochs;
+    if (epochs.self === undefined || !this.#isSealed || !this.#maySign) return;
     const { index, membership, time } = this.#history;
-    if (ends.ownSignature === undefined && this.#isDurable(index)) {
-      ends.sign({ next: membership, time, digest: this.#ports.machine.digest() });
-      this.#mark("end-signed", { epoch: this.epoch.epoch, commit: index });
+    if (epochs.ownSignature === undefined && this.#isDurable(index)) {
+      epochs.sign({ next: membership, time, digest: this.#ports.machine.digest() });
+      this.#trace("end-signed", { epoch: this.epoch.epoch, commit: index });
     }
-    const end = ends.assemble();
-    if (end !== undefined) this.#endEpoch(end);
+    const certificate = epochs.assemble();
+    if (certificate !== undefined) this.#endEpoch(certificate);
   }
 
-  /** Takes a valid certificate. A replica whose state has diverged stays in its epoch, so that its verdict stays. */
-  #endEpoch(end: Uint8Array): boolean {
+  /** Takes a valid certificate. A replica whose state has diverged stays in its epoch, so that its divergence stays. */
+  #endEpoch(certificate: Uint8Array): boolean {
     const runtime = this.#running?.runtime;
     if (runtime?.availability === "diverged" && runtime.status().divergence?.isFinal === true) return false;
-    const [{ epoch, self }, wasServing] = [this.#ends, serves(this.availability)];
-    this.#ports.keepEnd(end);
-    this.#ends.add(end);
+    const [{ epoch, self }, wasServing] = [this.#epochs, serves(this.availability)];
+    this.#ports.keepCertificate(certificate);
+    this.#epochs.add(certificate);
     this.#started.clear();
-    this.#mark("epoch-ended", { epoch: epoch.epoch, commit: this.epoch.start });
+    this.#trace("epoch-ended", { epoch: epoch.epoch, commit: this.epoch.start });
     this.#running = undefined;
     // The links of a removed member or of an old key end after these frames.
     for (const [member, link] of this.#peers.linked) {
@@ -854,11 +850,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#connect(member, link);
     }
     this.#ports.links.flush();
-    this.#findPlace();
+    this.#updateRole();
     if (runtime !== undefined) this.#stopRuntime(runtime, epoch, self!, wasServing && this.role === "member");
     else if (this.role !== "member") this.#handover.refuse();
     this.#checkResumable();
-    this.#plan();
+    this.#schedule();
     return true;
   }
 
@@ -878,9 +874,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const isEndless = (this.role === "learner" || this.role === "observer") && this.isStateProven;
     const until = (): CommitIndex => (isEndless ? Number.POSITIVE_INFINITY : this.#followedEpoch.start);
     const hasMore = follower.apply(until());
-    if (hasMore) this.#plan();
+    if (hasMore) this.#schedule();
     if (hasMore || history.partial !== undefined) {
-      // The next turn that reaches them sets their timers again.
+      // The next iteration that reaches them sets their timers again.
       follower.wakeAt = this.#stateReceiver.wakeAt = Number.POSITIVE_INFINITY;
       return;
     }
@@ -899,7 +895,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       if (!this.#stateReceiver.isCopying) follower.run(now, until());
       else follower.pause();
       const indexMin = Math.max(follower.index + 1, this.#resumableIndex);
-      // If the log has deleted this whole epoch, the replica has lost the End, and the other members send it again.
+      // If the log has deleted this whole epoch, the replica has lost the epoch certificate, and the other members send it again.
       const isNeeded = follower.needsState && Number.isFinite(indexMin);
       const restored = this.#runTransfer(isNeeded, { indexMin, needsPoint: this.role === "member" }, now);
       if (restored !== undefined) follower.restored(restored.claim, restored.epoch.epoch, restored.sources[0], now);
@@ -908,9 +904,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     } else this.#stateReceiver.wakeAt = Number.POSITIVE_INFINITY;
   }
 
-  /** The follower stops before this epoch. A state without a proof first stops at the End that can prove it. */
+  /** The follower stops before this epoch. A state without a proof first stops at the epoch certificate that can prove it. */
   get #followedEpoch(): Epoch {
-    return this.isStateProven || this.isStateDiscarded ? this.epoch : this.#ends.distrusting;
+    return this.isStateProven || this.isStateDiscarded ? this.epoch : this.#epochs.distrusting;
   }
 
   /** Under the rule of such an epoch, a single faulty member could supply false blocks, commits or states. */
@@ -924,7 +920,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#handover.abandon();
     this.#handover.refuse();
     if (this.#weakEpoch < epoch)
-      this.#mark("epoch-too-weak", { epoch, byzantine: fault.byzantine, minimum: this.#options.tuning.byzantineMin });
+      this.#trace("epoch-too-weak", { epoch, byzantine: fault.byzantine, minimum: this.#options.tuning.byzantineMin });
     this.#weakEpoch = epoch;
   }
 
@@ -948,17 +944,17 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     // A discarded state may have had a higher index.
     this.#durableIndex = Math.min(this.#durableIndex, restored.claim.last);
     this.#flushedIndex = Math.min(this.#flushedIndex, restored.claim.last - 1);
-    this.#plan();
+    this.#schedule();
     return restored;
   }
 
   /** Makes the commit point of a snapshot durable. target-record.ts gives the reason. */
   keepPoint(claim: Claim, done: () => void): void {
-    const { log } = this.#ports;
-    log.append(firstRoundOf(this.epoch), encodeTargetRecord(claim));
-    log.sync(() => {
+    const { blockLog } = this.#ports;
+    blockLog.append(firstRoundOf(this.epoch), encodeTargetRecord(claim));
+    blockLog.sync(() => {
       done();
-      this.#plan();
+      this.#schedule();
     });
   }
 
@@ -986,10 +982,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   #syncProof(): void {
     this.#log = "syncing";
-    this.#ports.log.append(this.#provenRound, BEGUN);
-    this.#ports.log.sync(() => {
+    this.#ports.blockLog.append(this.#provenRound, BEGUN);
+    this.#ports.blockLog.sync(() => {
       this.#log = "used";
-      this.#plan();
+      this.#schedule();
     });
   }
 
@@ -1003,7 +999,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * If End names this block log, the log is older than the epoch, and has all that the member did in it. Otherwise the member
+   * If epoch certificate names this block log, the log is older than the epoch, and has all that the member did in it. Otherwise the member
    * begins with a recovery. After its first record, the runtime knows by itself whether it recovers.
    */
   hasLostLog(self: EpochMember, records: readonly LogRecord[]): boolean {
@@ -1011,9 +1007,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   #startRuntime(): void {
-    const { committee, epoch, last } = this.#ends;
-    const self = this.#ends.self!;
-    const { keys, links, log, loop, machine } = this.#ports;
+    const { committee, epoch, last } = this.#epochs;
+    const self = this.#epochs.self!;
+    const { keys, links, blockLog, loop, machine } = this.#ports;
     const { rules, tuning } = this.#options;
     const origin = last && { index: epoch.start, time: last.time, digest: last.digest };
     const isCurrent = (): boolean => this.#running === running;
@@ -1021,18 +1017,18 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       { committee, self: epoch.members.indexOf(self), rules, tuning, origin, level: machine.levelOfEpoch(epoch.epoch) },
       {
         loop: loopOf(loop, (time, run) => isCurrent() && this.#wakeRuntimeAt(time, run)),
-        log: logOf(epoch, log, (bytes) => void (this.#stateSource.logBytes += bytes)),
+        blockLog: blockLogOf(epoch, blockLog, (bytes) => void (this.#stateSource.logBytes += bytes)),
         links: linksOf(epoch, links, isCurrent),
         machine: machineOf(epoch, machine, this.#history, (timeBefore, at) => {
           if (this.#stateSource.isWaiting) this.#stateSource.applied(timeBefore, at, loop.now());
         }),
         accepted: this.#ports.accepted,
-        needChanged: () => this.#plan(),
+        needChanged: () => this.#schedule(),
         crypto: cryptoOf(epoch, self, keys),
         counters: this.counters,
-        mark: (mark, facts) =>
-          this.#mark(
-            mark,
+        trace: (event, facts) =>
+          this.#trace(
+            event,
             "member" in facts ? { ...facts, member: epoch.members[Number(facts["member"])]!.number } : facts,
           ),
       },
@@ -1047,9 +1043,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#lastRunEpoch = epoch.epoch;
     // After the loss of a certificate, the log has records of later epochs.
     this.#records = recordsAfter(epoch, this.#records);
-    if (this.#log === "empty") log.append(0, BEGUN);
+    if (this.#log === "empty") blockLog.append(0, BEGUN);
     this.#log = "used";
-    if (epoch.epoch > 0) this.#mark("epoch-started", { epoch: epoch.epoch, members: epoch.members.length });
+    if (epoch.epoch > 0) this.#trace("epoch-started", { epoch: epoch.epoch, members: epoch.members.length });
     runtime.advanceTime(this.#timeAsked);
     runtime.start({
       records,
@@ -1057,25 +1053,25 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       restored: restoredAt?.epoch === epoch.epoch ? restoredAt.point : undefined,
       unfinished: this.#handover.until === undefined ? undefined : this.#handover.take(),
       begun: () => {
-        if (!running.isAnnounced) this.#plan();
+        if (!running.isAnnounced) this.#schedule();
         running.isAnnounced = true;
       },
     });
   }
 
   /** Whether a quorum of the newest epoch has its first state on disk. */
-  get isSucceeded(): boolean {
-    const { committee, epoch } = this.#ends;
+  get hasNextEpochStarted(): boolean {
+    const { committee, epoch } = this.#epochs;
     return stakeOf(epoch, [...this.#started]) >= committee.thresholds.quorum;
   }
 
   #retire(): void {
-    if (this.role !== "leaving" || !this.isSucceeded) return;
+    if (this.role !== "leaving" || !this.hasNextEpochStarted) return;
     const { epoch, spares } = this.epoch;
-    this.#succeededEpoch = epoch;
-    this.#mark(spares.includes(this.self!.number) ? "member-became-spare" : "member-retired", { epoch });
-    this.#findPlace();
-    this.#plan();
+    this.#startedEpoch = epoch;
+    this.#trace(spares.includes(this.self!.number) ? "member-became-spare" : "member-retired", { epoch });
+    this.#updateRole();
+    this.#schedule();
   }
 
   #wakeRuntimeAt(time: Millis, run: () => void): void {
@@ -1089,7 +1085,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const transferAt = Math.min(this.#stateReceiver.wakeAt, this.#stateSource.wakeAt);
     // A timer would cost a transfer a millisecond for each step.
     const hasWork = transferAt <= now;
-    if (hasWork) this.#plan();
+    if (hasWork) this.#schedule();
     this.#wakeAt = Math.min(
       this.#handover.until ?? Number.POSITIVE_INFINITY,
       hasWork ? Number.POSITIVE_INFINITY : transferAt,
@@ -1112,7 +1108,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     }
     if (isOwn) {
       this.#wakeAt = Number.POSITIVE_INFINITY;
-      this.#plan();
+      this.#schedule();
     }
     if (isOwn || this.#runtimeTimer === undefined) this.#armTimer();
   };
@@ -1120,7 +1116,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
 const serves = (availability: Availability): boolean => availability === "ready" || availability === "overloaded";
 
-/** At least so many members have a committed block. */
+/** At least this many members have a committed block. */
 function membersOfQuorum({ stakes, thresholds }: Committee): number {
   let sum = 0;
   return 1 + stakes.toSorted((a, b) => b - a).findIndex((stake) => (sum += stake) >= thresholds.quorum);

@@ -2,15 +2,11 @@
 import { concatBytes, MEMBERS_MAX } from "@quorate/core";
 import { createRng, World } from "@quorate/sim";
 import { expect, it } from "vitest";
-import {
-  type BlockSignature,
-  CertificateForm,
-  decodeSignatures,
-  encodeSignatures,
-} from "../src/byzantine/certificate.ts";
 import { Block, CERTIFICATE_BYTES_MAX } from "../src/dag/block.ts";
 import { blocksIn } from "../src/dag/block-record.ts";
-import { encodeMessage, FETCH } from "../src/messages.ts";
+import { type BlockSignature, CertificateForm, decodeSignatures, encodeSignatures } from "../src/dag/certificate.ts";
+import { FETCH } from "../src/frame-kinds.ts";
+import { encodeMessage } from "../src/messages.ts";
 import { committeeOf } from "./committee.ts";
 
 const digestOf = (number: number): Uint8Array =>

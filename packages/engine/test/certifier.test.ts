@@ -2,28 +2,21 @@
 import { concatBytes } from "@quorate/core";
 import { createToyCrypto, World } from "@quorate/sim";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { encodeSignatures } from "../src/byzantine/certificate.ts";
-import {
-  BLOCK_KIND,
-  Block,
-  headerBytesMax,
-  isProposal,
-  NO_DIGEST,
-  withSignatures,
-  writeHeader,
-} from "../src/dag/block.ts";
-import { Intake } from "../src/dag/intake.ts";
+import { Block, headerBytesMax, isProposal, NO_DIGEST, withSignatures, writeHeader } from "../src/dag/block.ts";
+import { BlockManager } from "../src/dag/block-manager.ts";
+import { encodeSignatures } from "../src/dag/certificate.ts";
 import { addMember, makeMask } from "../src/dag/mask.ts";
-import { encodeMessage, SIGNATURE } from "../src/messages.ts";
+import { BLOCK_KIND, SIGNATURE } from "../src/frame-kinds.ts";
+import { encodeMessage } from "../src/messages.ts";
 import { committeeOf } from "./committee.ts";
 
 /** A first block without signatures. */
 function firstBlock(time: number, commands = 0, author = 3): Uint8Array {
-  const same = makeMask(4);
-  addMember(same, author);
+  const sameRoundVotes = makeMask(4);
+  addMember(sameRoundVotes, author);
   const bytes = new Uint8Array(headerBytesMax(4));
   const header = { author, epoch: 0, round: 1, previous: 0, time, commands, recovered: false, tick: true };
-  const masks = { strong: makeMask(4), same, late: [] };
+  const masks = { strongParents: makeMask(4), sameRoundVotes, weakParents: [] };
   const start = writeHeader(bytes, bytes.length, { ...header, ...masks, previousDigest: NO_DIGEST }, 4);
   // Each command is empty.
   return concatBytes([bytes.subarray(start), new Uint8Array(4 * commands)]);
@@ -119,10 +112,10 @@ it("a member that was away gets most blocks without signatures", () => {
   expect(blocks.stripped).toBeGreaterThan(10 * blocks.signed);
 });
 
-it("a full intake gets each block once when one signature completes the certificates of a round", () => {
+it("a full block manager gets each block once when one signature completes the certificates of a round", () => {
   const world = new World({ seed: 1, committee: committeeOf(4, 0, 1) });
   world.events.runUntil(50);
-  const offer = vi.spyOn(Intake.prototype, "offer").mockImplementation(() => undefined);
+  const offer = vi.spyOn(BlockManager.prototype, "offer").mockImplementation(() => undefined);
   onTestFinished(() => offer.mockRestore());
   const others = [1, 2, 3];
   const contents = others.map((author) => firstBlock(1, 0, author));

@@ -2,10 +2,11 @@ import { type Committee, encodeCommand } from "@quorate/core";
 import { type Answer, type Replica, World, wordsOf } from "@quorate/sim";
 import { scaled } from "@quorate/test-kit";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { HEADS } from "../src/frame-kinds.ts";
 import { MachineAdapter } from "../src/machine-adapter.ts";
-import { decodeMessage, encodeMessage, HEADS } from "../src/messages.ts";
+import { decodeMessage, encodeMessage } from "../src/messages.ts";
 import type { Rules } from "../src/options.ts";
-import { VERDICT_KIND } from "../src/order/divergence.ts";
+import { DIVERGENCE_RECORD } from "../src/record-kinds.ts";
 import { committeeOf } from "./committee.ts";
 
 const commandOf = (...words: readonly string[]): Uint8Array =>
@@ -186,7 +187,7 @@ it("false digests of a Byzantine member stop no replica, and cause neither recor
   victim.receive = (from, frame) => {
     const message = from === 3 ? decodeMessage(frame, 4) : undefined;
     if (message?.kind !== HEADS) receive(from, frame);
-    else lie = (checkpoint) => receive(from, encodeMessage({ ...message, checkpoint, digest: "00" }));
+    else lie = (digestIndex) => receive(from, encodeMessage({ ...message, digestIndex, digest: "00" }));
   };
   const digest = vi.spyOn(MachineAdapter.prototype, "digest");
   onTestFinished(() => digest.mockRestore());
@@ -195,7 +196,7 @@ it("false digests of a Byzantine member stop no replica, and cause neither recor
     cluster.load(1, 200);
   }
   expect(cluster.seen[0]).not.toContain("diverged");
-  expect(victim.disk.records.filter(({ bytes }) => bytes[0] === VERDICT_KIND)).toEqual([]);
+  expect(victim.disk.records.filter(({ bytes }) => bytes[0] === DIVERGENCE_RECORD)).toEqual([]);
   // Each of four replicas takes one in two seconds.
   expect(digest.mock.calls.length).toBeLessThanOrEqual(4 * 3);
 });

@@ -24,7 +24,7 @@ function* grow(
   const choices = members.map((author): (readonly number[] | undefined)[] => {
     if (round === 1) return [undefined, []];
     const own = below.find((block) => block.author === author);
-    const required = own === undefined ? [] : [author, ...own.same];
+    const required = own === undefined ? [] : [author, ...own.sameRoundVotes];
     const present = below.map((block) => block.author);
     const subsets = Array.from({ length: 1 << present.length }, (_, bits) =>
       present.filter((_, at) => (bits >> at) & 1),
@@ -44,8 +44,8 @@ function* grow(
       (author, at): BlockSpec => ({
         author,
         round,
-        strong: parents[author]!,
-        same: order.slice(0, at).filter((other) => (pattern >> (1 + at + other)) & 1),
+        strongParents: parents[author]!,
+        sameRoundVotes: order.slice(0, at).filter((other) => (pattern >> (1 + at + other)) & 1),
         hasCommands: false,
         previous: before.findLast((block) => block.author === author)?.round ?? 0,
       }),

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { Follower } from "../src/epochs/follower.ts";
-import { FOLLOW, type Frame, type FrameOf, NO_OFFER, OFFER, PIECE } from "../src/epochs/frames.ts";
+import { type Frame, type FrameOf } from "../src/epochs/frames.ts";
+import { FOLLOW, NO_OFFER, OFFER, PIECE } from "../src/frame-kinds.ts";
 
 const FAULTY = 0;
 /** Shorter than the silence after which a follower leaves its source. */
@@ -11,7 +12,7 @@ it("a follower needs a snapshot, although a Byzantine member supplies old commit
   const history = { index: 5 };
   const requests: { to: number; frame: FrameOf<typeof FOLLOW> }[] = [];
   const ports = {
-    ends: { epoch: { epoch: 1, members, fault: { crash: 0, byzantine: 1 } } },
+    epochs: { epoch: { epoch: 1, members, fault: { crash: 0, byzantine: 1 } } },
     history,
     keys: { hash: () => new Uint8Array(32) },
     sources: () => [0, 1, 2],

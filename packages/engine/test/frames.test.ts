@@ -2,7 +2,6 @@
 import { concatBytes } from "@quorate/core";
 import { World } from "@quorate/sim";
 import { expect, it } from "vitest";
-import { CertificateForm, encodeSignatures } from "../src/byzantine/certificate.ts";
 import {
   type BlockHeader,
   headerBytesMax,
@@ -11,8 +10,10 @@ import {
   writeHeader,
   writeWord,
 } from "../src/dag/block.ts";
+import { CertificateForm, encodeSignatures } from "../src/dag/certificate.ts";
 import { decodeBlock } from "../src/dag/decode-block.ts";
-import { decodeMessage, END, encodeMessage, FETCH, type Message, SIGNATURE, WANT } from "../src/messages.ts";
+import { FETCH, SIGNATURE, SYNC_DONE, WANT } from "../src/frame-kinds.ts";
+import { decodeMessage, encodeMessage, type Message } from "../src/messages.ts";
 import { DEFAULT_RULES } from "../src/options.ts";
 import { committeeOf } from "./committee.ts";
 
@@ -31,13 +32,18 @@ function content(changes: Partial<BlockHeader> = {}, commandBytes = 1): Uint8Arr
   const bytes = new Uint8Array(start + 4 + commandBytes);
   writeWord(bytes, start, commandBytes);
   const header = { author: 3, epoch: 0, round: 9, previous: 8, time: 1, commands: 1, recovered: false, tick: false };
-  const parents = { previousDigest: NO_DIGEST, strong: [0b1011], same: [0b1000], late: [{ author: 2, round: 5 }] };
+  const parents = {
+    previousDigest: NO_DIGEST,
+    strongParents: [0b1011],
+    sameRoundVotes: [0b1000],
+    weakParents: [{ author: 2, round: 5 }],
+  };
   return bytes.subarray(writeHeader(bytes, start, { ...header, ...parents, ...changes }, 4));
 }
 
 const proposal = (changes: Partial<BlockHeader>, bytes?: number) => withSignatures(content(changes, bytes), NONE);
 const stripped = (commandBytes: number) => concatBytes([content({}, commandBytes), Uint8Array.of(0xff, 0xff)]);
-const late = (...authors: number[]) => ({ late: authors.map((author) => ({ author, round: 5 })) });
+const weakParents = (...authors: number[]) => ({ weakParents: authors.map((author) => ({ author, round: 5 })) });
 
 it.each([
   ["a proposal", proposal({})],
@@ -54,9 +60,9 @@ it.each([
   ["too large a payload", proposal({}, DEFAULT_RULES.payloadBytesMax)],
   ["a large payload and no signatures", stripped(20_000)],
   ["a stamp of 48 bits", proposal({ time: 2 ** 48 })],
-  ["one late parent twice", proposal(late(2, 2))],
-  ["two parents of one member", proposal(late(1))],
-  ["a late parent of its own author", proposal(late(3))],
+  ["one weak parent twice", proposal(weakParents(2, 2))],
+  ["two parents of one member", proposal(weakParents(1))],
+  ["a weak parent of its own author", proposal(weakParents(3))],
   ["bytes behind its certificate", withSignatures(content(), concatBytes([CERTIFICATE, Uint8Array.of(3)]))],
   ["the signature of an unknown member", withSignatures(content(), encodeSignatures(new Map([[4, signed(32)]])))],
   ["a signature for five blocks", withSignatures(content(), encodeSignatures(new Map([[0, signed(160)]])))],
@@ -106,7 +112,7 @@ it("a member that has used up its budget with single blocks still gets whole rou
   world.events.runUntil(100);
   let ends = 0;
   world.network.sent = (from, to, frame) => {
-    if (from === 0 && to === 3 && frame[0] === END) ends += 1;
+    if (from === 0 && to === 3 && frame[0] === SYNC_DONE) ends += 1;
   };
   for (let ms = 100; ms < 400; ms++) {
     replica.receive(3, encodeMessage({ kind: FETCH, blocks: [{ round: 1, author: 0 }] }));

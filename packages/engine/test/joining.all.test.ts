@@ -1,9 +1,9 @@
-// Busy members sign the proposals of a round together. Simulated turns take no time, so each one reports a fixed duration.
+// Busy members sign the proposals of a round together. Simulated iterations take no time, so each one reports a fixed duration.
 import { encodeCommand, encodeUtf8 } from "@quorate/core";
 import { randomScenario, runScenario, World } from "@quorate/sim";
 import { SEED, scaled } from "@quorate/test-kit";
 import { afterEach, expect, it, vi } from "vitest";
-import { Pace } from "../src/propose/pace.ts";
+import { Pacemaker } from "../src/propose/pacemaker.ts";
 import { committeeOf } from "./committee.ts";
 
 const MEMBERS = 10;
@@ -19,15 +19,15 @@ const COMMAND = encodeCommand({
 
 afterEach(() => void vi.restoreAllMocks());
 
-function workInEachTurn(ms: number): void {
-  vi.spyOn(Pace.prototype, "measuredTurn").mockImplementation(function (this: Pace) {
+function workInEachIteration(ms: number): void {
+  vi.spyOn(Pacemaker.prototype, "measuredIteration").mockImplementation(function (this: Pacemaker) {
     this.workedMs += ms;
   });
 }
 
 /** The mean checks of a member and the latency, for a lone write. */
-function loneWrites(turnMs: number, slowFactor: number) {
-  workInEachTurn(turnMs);
+function loneWrites(iterationMs: number, slowFactor: number) {
+  workInEachIteration(iterationMs);
   const world = new World({
     seed: 1,
     committee: committeeOf(MEMBERS, 0, 3),
@@ -68,16 +68,19 @@ it.each([
   [134, 5],
   [243, 0.3],
   [279, 0.3],
-])("busy members make progress after the faults of seed %i, with %d ms of work in a turn", (seed, turnMs) => {
-  workInEachTurn(turnMs);
-  expect(runScenario(randomScenario(seed, { rounds: 40 }), { seed }).reasons).toEqual([]);
-});
+])(
+  "busy members make progress after the faults of seed %i, with %d ms of work in an iteration",
+  (seed, iterationMs) => {
+    workInEachIteration(iterationMs);
+    expect(runScenario(randomScenario(seed, { rounds: 40 }), { seed }).reasons).toEqual([]);
+  },
+);
 
 // No other random scenario reaches the wait.
 it.each(Array.from({ length: scaled({ small: 3, all: 3, long: 300 }) }, (_, at) => 1000 * SEED + at))(
   "the random scenario of seed %i holds with busy members",
   (seed) => {
-    workInEachTurn([0.5, 3, 20][seed % 3]!);
+    workInEachIteration([0.5, 3, 20][seed % 3]!);
     expect(runScenario(randomScenario(seed, { rounds: 40 }), { seed }).reasons).toEqual([]);
   },
 );

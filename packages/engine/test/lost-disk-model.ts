@@ -8,7 +8,7 @@ export interface ModelRules {
   readonly rounds: number;
   /** Lost disks in a run, one after the other or at once. */
   readonly losses: number;
-  /** The first block after a lost disk lies so many rounds above the newest block of the members that replied. */
+  /** The first block after a lost disk lies this many rounds above the newest block of the members that replied. */
   readonly margin: number;
   /** Replies that a member needs after it lost its disk. */
   readonly replies: number;

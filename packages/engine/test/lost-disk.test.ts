@@ -39,7 +39,7 @@ class ManualCluster {
     for (let step = 0; !until(); step++) {
       if (step > 5000) throw new Error("the condition does not come true");
       for (const [from, replica] of this.replicas.entries()) {
-        replica.turn();
+        replica.iterate();
         replica.finishSync();
         this.#underWay.push(...replica.sent.splice(0).map((sent) => ({ from, ...sent })));
       }

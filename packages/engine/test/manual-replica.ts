@@ -2,14 +2,14 @@
 import { createMachine, MemoryStore } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { adaptMachine, type CommandTicket } from "@quorate/sim";
-import { BLOCK_KIND } from "../src/dag/block.ts";
+import { BLOCK_KIND } from "../src/frame-kinds.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING } from "../src/options.ts";
 import type { LogRecord } from "../src/ports.ts";
 import { createRuntime } from "../src/runtime.ts";
 import type { Runtime, Start } from "../src/runtime-interface.ts";
 import { committeeOf } from "./committee.ts";
 
-/** One replica whose turns, syncs and frames happen when the test says so. */
+/** One replica whose iterations, syncs and frames happen when the test says so. */
 export class ManualReplica {
   /** The commands that are applied, in order. */
   readonly applied: string[] = [];
@@ -21,7 +21,7 @@ export class ManualReplica {
   readonly records: LogRecord[] = [];
   readonly sent: { readonly to: number; readonly frame: Uint8Array }[] = [];
   readonly runtime: Runtime<CommandTicket>;
-  #turns: (() => void)[] = [];
+  #iterations: (() => void)[] = [];
   #synced: (() => void) | undefined;
   #wake: { readonly time: number; readonly run: () => void } = { time: Number.POSITIVE_INFINITY, run: () => undefined };
   #now = 1;
@@ -35,12 +35,12 @@ export class ManualReplica {
         loop: {
           now: () => this.#now,
           wall: () => 1000 + this.#now,
-          defer: (run) => this.#turns.push(run),
+          defer: (run) => this.#iterations.push(run),
           wakeAt: (time, run) => {
             this.#wake = { time, run };
           },
         },
-        log: {
+        blockLog: {
           append: (round, bytes) => this.records.push({ position: this.records.length + 1, round, bytes }),
           sync: (done) => {
             this.#synced = done;
@@ -57,14 +57,14 @@ export class ManualReplica {
   }
 
   /** Does what is due a millisecond later. */
-  turn(): void {
+  iterate(): void {
     this.#now += 1;
     const { run, time } = this.#wake;
     if (time <= this.#now) {
       this.#wake = { time: Number.POSITIVE_INFINITY, run };
       run();
     }
-    for (const run of this.#turns.splice(0)) run();
+    for (const run of this.#iterations.splice(0)) run();
   }
 
   finishSync(): void {

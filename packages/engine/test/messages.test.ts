@@ -1,23 +1,18 @@
 import { Reader, Writer } from "@quorate/core";
 import { expect, it } from "vitest";
 import {
-  decodeMessage,
-  END,
-  encodeMessage,
   FETCH,
   FRONTIER,
   FRONTIER_REQUEST,
   HEADS,
-  type Message,
-  MORE,
   RECOVERY,
   RECOVERY_REQUEST,
   REFUSAL,
-  readPoint,
   SIGNATURE,
+  SYNC_DONE,
   WANT,
-  writePoint,
-} from "../src/messages.ts";
+} from "../src/frame-kinds.ts";
+import { decodeMessage, encodeMessage, type Message, MORE, readPoint, writePoint } from "../src/messages.ts";
 import type { CommitPoint } from "../src/order/commit.ts";
 
 const MESSAGES: readonly Message[] = [
@@ -30,11 +25,11 @@ const MESSAGES: readonly Message[] = [
     echo: 0,
     heldMs: 7,
     majority: { wall: 11, count: 12 },
-    checkpoint: 9,
+    digestIndex: 9,
     digest: "00ff",
   },
   { kind: WANT, rounds: [1, 2, 3], position: 5, parts: 2 },
-  { kind: END, outcome: MORE, position: 12 },
+  { kind: SYNC_DONE, outcome: MORE, position: 12 },
   { kind: FETCH, blocks: [{ round: 4, author: 2 }] },
   { kind: FRONTIER_REQUEST, id: 3 },
   { kind: FRONTIER, id: 3, round: 8 },

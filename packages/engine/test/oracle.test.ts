@@ -23,7 +23,7 @@ describe("the engine's log", () => {
   it("agrees with the oracle on the DAGs of three rounds of three members, and on all their views", () => {
     const committee = committeeOf(3, 1);
     const rules = { ...DEFAULT_RULES, gcDepth: 8, weakDepth: 4 };
-    const logOf = (blocks: readonly BlockSpec[]) => {
+    const blockLogOf = (blocks: readonly BlockSpec[]) => {
       const replica = new DagLog(committee, rules);
       for (const block of blocks) replica.add(block);
       replica.advance();
@@ -37,12 +37,12 @@ describe("the engine's log", () => {
       const oracle = new Oracle(committee, rules, blocks);
       const whole = oracle.log(new Set(blocks), "bold").map(printOracle);
       const where = `DAG ${count}: ${JSON.stringify(blocks)}`;
-      checkPrefix(oracle.log(new Set(blocks), "careful").map(printOracle), logOf(blocks), where);
+      checkPrefix(oracle.log(new Set(blocks), "careful").map(printOracle), blockLogOf(blocks), where);
       // By induction over the blocks left out, this covers every view of every DAG.
-      checkPrefix(logOf(blocks), whole, where);
+      checkPrefix(blockLogOf(blocks), whole, where);
       for (const left of blocks)
         if (!blocks.some((block) => block !== left && oracle.historyOf(block).has(left)))
-          checkPrefix(logOf(blocks.filter((block) => block !== left)), whole, where);
+          checkPrefix(blockLogOf(blocks.filter((block) => block !== left)), whole, where);
     }
     expect(count).toBeGreaterThan(3000);
   });

@@ -15,9 +15,9 @@ export interface OracleCommit {
   readonly owners: readonly number[];
 }
 
-type Verdict = "commit" | "skip" | "undecided";
+type Decision = "commit" | "skip" | "undecided";
 
-/** `careful` replicas pass a slot only after its verdict; `bold` ones pass an empty slot if it cannot order anything. */
+/** `careful` replicas pass a slot only after its decision; `bold` ones pass an empty slot if it cannot order anything. */
 export type Passing = "careful" | "bold";
 
 export class Oracle {
@@ -50,19 +50,19 @@ export class Oracle {
     const ordered = new Set<BlockSpec>();
     let credits: readonly number[] = members.map(() => this.#rules.slotDrop);
     let owners = this.#ownersOf(credits);
-    let verdicts = this.#verdicts(view, owners);
+    let decisions = this.#decider(view, owners);
     const top = Math.max(0, ...[...view].map(({ round }) => round));
     for (let round = 1; round <= top; round++) {
       const list = owners;
       for (let rank = 0; rank < list.length && owners === list; rank++) {
         const author = list[(Math.floor(round / WAVE) + rank) % list.length]!;
         const block = this.#at(view, round, author);
-        const verdict = verdicts(round, author);
-        if (verdict === "skip") continue;
+        const decision = decisions(round, author);
+        if (decision === "skip") continue;
         const fresh = [...(block === undefined ? [] : this.historyOf(block))].filter(
           (older) => older.hasCommands && !ordered.has(older) && older.round > round - gcDepth,
         );
-        if (verdict === "undecided") {
+        if (decision === "undecided") {
           if (block === undefined || passing === "careful" || fresh.length > 0) return commits;
           continue;
         }
@@ -78,7 +78,7 @@ export class Oracle {
         const next = this.#ownersOf(credits);
         if (next.join() !== owners.join()) {
           owners = next;
-          verdicts = this.#verdicts(view, owners);
+          decisions = this.#decider(view, owners);
         }
         const time = Math.max(before?.time ?? 0, block!.time ?? 0);
         commits.push({ anchor: block!, blocks: fresh, covering: [...covering, block!], time, credits, owners });
@@ -87,8 +87,8 @@ export class Oracle {
     return commits;
   }
 
-  #parentsOf({ round, author, strong, late = [], previous }: BlockSpec): BlockSpec[] {
-    const names = [...strong.map((other) => ({ round: round - 1, author: other })), ...late];
+  #parentsOf({ round, author, strongParents, weakParents = [], previous }: BlockSpec): BlockSpec[] {
+    const names = [...strongParents.map((other) => ({ round: round - 1, author: other })), ...weakParents];
     if (previous > 0) names.push({ round: previous, author });
     return names.map((name) => this.#blocks.get(name.round * 100 + name.author)!);
   }
@@ -98,23 +98,23 @@ export class Oracle {
     return block !== undefined && view.has(block) ? block : undefined;
   }
 
-  /** The verdict on every slot under one list of owners. */
-  #verdicts(view: ReadonlySet<BlockSpec>, owners: readonly number[]): (round: number, author: number) => Verdict {
+  /** The decision on every slot under one list of owners. */
+  #decider(view: ReadonlySet<BlockSpec>, owners: readonly number[]): (round: number, author: number) => Decision {
     const { stakes, thresholds } = this.#committee;
-    const known = new Map<number, Verdict>();
+    const known = new Map<number, Decision>();
     const top = Math.max(0, ...[...view].map(({ round }) => round));
     const authorsAt = (round: number) => stakes.flatMap((_, author) => this.#at(view, round, author) ?? []);
     const stakeOf = (blocks: readonly BlockSpec[]) =>
       [...new Set(blocks.map(({ author }) => author))].reduce((sum, author) => sum + stakes[author]!, 0);
-    const names = ({ strong, previous, author, round }: BlockSpec, other: number) =>
-      strong.includes(other) || (author === other && previous === round - 1);
+    const names = ({ strongParents, previous, author, round }: BlockSpec, other: number) =>
+      strongParents.includes(other) || (author === other && previous === round - 1);
 
-    const decide = (round: number, author: number): Verdict => {
+    const decide = (round: number, author: number): Decision => {
       const block = this.#at(view, round, author);
       const above = authorsAt(round + 1);
       const votes = [
         ...above.filter((vote) => names(vote, author)),
-        ...authorsAt(round).filter((vote) => vote.same.includes(author) || vote.author === author),
+        ...authorsAt(round).filter((vote) => vote.sameRoundVotes.includes(author) || vote.author === author),
       ];
       if (block !== undefined && stakeOf(votes) >= thresholds.quorum) return "commit";
       if (stakeOf(above.filter((vote) => !names(vote, author))) >= thresholds.skip) return "skip";
@@ -129,9 +129,9 @@ export class Oracle {
       for (let later = round + WAVE; later <= top; later++) {
         for (let rank = 0; rank < owners.length; rank++) {
           const owner = owners[(Math.floor(later / WAVE) + rank) % owners.length]!;
-          const verdict = of(later, owner);
-          if (verdict === "skip") continue;
-          if (verdict === "undecided") return "undecided";
+          const decision = of(later, owner);
+          if (decision === "skip") continue;
+          if (decision === "undecided") return "undecided";
           const history = this.historyOf(this.#at(view, later, owner)!);
           const linked = above.filter((vote) => history.has(vote) && names(vote, author));
           return stakeOf(linked) >= thresholds.link ? "commit" : "skip";
@@ -139,11 +139,11 @@ export class Oracle {
       }
       return "undecided";
     };
-    const of = (round: number, author: number): Verdict => {
+    const of = (round: number, author: number): Decision => {
       const key = round * 100 + author;
-      const verdict = known.get(key) ?? decide(round, author);
-      known.set(key, verdict);
-      return verdict;
+      const decision = known.get(key) ?? decide(round, author);
+      known.set(key, decision);
+      return decision;
     };
     return of;
   }
@@ -158,7 +158,7 @@ export class Oracle {
         const made = history.some((block) => block.round === round && block.author === member);
         const naming = history
           .filter((vote) => vote.round === round + 1)
-          .filter((vote) => vote.strong.includes(member) || (vote.author === member && vote.previous === round))
+          .filter((vote) => vote.strongParents.includes(member) || (vote.author === member && vote.previous === round))
           .reduce((sum, { author }) => sum + stakes[author]!, 0);
         const credit = next[member]!;
         if (made && naming >= thresholds.quorum)

@@ -1,4 +1,4 @@
-// Random DAGs that members following the rules could make: absences, sparse and late parents, votes in the same round.
+// Random DAGs that members following the rules could make: absences, sparse and weak parents, votes in the same round.
 
 import type { Committee } from "@quorate/core";
 import type { BlockSpec, Rng } from "@quorate/sim";
@@ -39,9 +39,9 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
       const own = last.get(author);
       const strong = new Set(round === 1 ? [] : [...before.keys()].filter(() => rng.chance(density)));
       // A block keeps the votes that its author gave in the round before.
-      if (own?.round === round - 1) for (const other of [author, ...own.same]) strong.add(other);
+      if (own?.round === round - 1) for (const other of [author, ...own.sameRoundVotes]) strong.add(other);
       for (const other of rng.shuffle([...before.keys()])) if (!isQuorum(strong)) strong.add(other);
-      const late = members.flatMap((other) => {
+      const weakParents = members.flatMap((other) => {
         if (other === author || strong.has(other) || !rng.chance(0.4)) return [];
         const older = made
           .slice(Math.max(1, round - weakDepth), Math.max(1, round - 1))
@@ -54,9 +54,9 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
       const block: BlockSpec = {
         author,
         round,
-        strong: [...strong],
-        same: [...present.keys()].filter(() => rng.chance(listing)),
-        late,
+        strongParents: [...strong],
+        sameRoundVotes: [...present.keys()].filter(() => rng.chance(listing)),
+        weakParents,
         hasCommands: rng.chance(commandShare),
         previous: recovered ? 0 : (own?.round ?? 0),
         recovered,

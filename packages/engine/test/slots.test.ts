@@ -6,7 +6,7 @@ import { committeeOf, LETTERS } from "./committee.ts";
 
 const name = ({ author, round }: { readonly author: number; readonly round: number }) => `${"ABCDE"[author]}${round}`;
 
-function logOf(blocks: readonly BlockSpec[], rules: Partial<Rules>): DagLog {
+function blockLogOf(blocks: readonly BlockSpec[], rules: Partial<Rules>): DagLog {
   const replica = new DagLog(committeeOf(3, 1), rules);
   for (const block of blocks) replica.add(block);
   replica.advance();
@@ -29,13 +29,13 @@ it("a member that is away loses its slots after 8 counted rounds, and has them b
     const isHere = (member: number, at: number) => at > 0 && (member !== 2 || at <= 20 || at > 60);
     for (const author of [0, 1, 2]) {
       if (!isHere(author, round)) continue;
-      const strong = [0, 1, 2].filter((member) => isHere(member, round - 1));
+      const strongParents = [0, 1, 2].filter((member) => isHere(member, round - 1));
       const previous = author === 2 ? last : round - 1;
-      blocks.push({ author, round, strong, same: [], hasCommands: true, previous });
+      blocks.push({ author, round, strongParents, sameRoundVotes: [], hasCommands: true, previous });
       if (author === 2) last = round;
     }
   }
-  const { commits } = logOf(blocks, {});
+  const { commits } = blockLogOf(blocks, {});
   expect(commits.filter(({ point }) => point.ownersChanged).map(({ point }) => name(point))).toEqual(["A31", "B191"]);
 });
 
@@ -47,8 +47,8 @@ describe("after a change of owners", () => {
   it.each([
     ["without a later block", dag],
     ["with it", `${dag} | B8*: A7 B7`],
-  ])("earlier verdicts are worked out again, %s", (_, text) => {
-    const { commits } = logOf(parseBlocks(text, LETTERS), { slotDrop: 1, slotRegain: 3 });
+  ])("earlier decisions are worked out again, %s", (_, text) => {
+    const { commits } = blockLogOf(parseBlocks(text, LETTERS), { slotDrop: 1, slotRegain: 3 });
     expect(commits.map(({ point }) => name(point) + (point.ownersChanged ? "!" : "")).join(" ")).toBe(
       "A1 C1 C2 A2 C3 A3 C4! C5 C6",
     );
@@ -58,9 +58,9 @@ describe("after a change of owners", () => {
 it("rounds below the horizon do not count: replicas may hold different blocks there", () => {
   const range = (from: number, to: number, line: (round: number) => string) =>
     Array.from({ length: to - from + 1 }, (_, at) => line(from + at)).join(" | ");
-  const full = (mark: string) => (round: number) =>
+  const full = (event: string) => (round: number) =>
     ["A", "B", "C"]
-      .map((author) => `${author}${round}${mark}${round > 1 ? `: A${round - 1} B${round - 1} C${round - 1}` : ""}`)
+      .map((author) => `${author}${round}${event}${round > 1 ? `: A${round - 1} B${round - 1} C${round - 1}` : ""}`)
       .join(" | ");
   const without = (round: number) =>
     `B${round}: A${round - 1} B${round - 1} | A${round}: A${round - 1} B${round - 1} +B${round} | C${round}: A${round - 1} B${round - 1} C${round - 1}`;
@@ -69,5 +69,5 @@ it("rounds below the horizon do not count: replicas may hold different blocks th
   const blocks = parseBlocks(text, LETTERS);
   const partial = blocks.filter(({ author, round }) => author !== 2 || round < 6 || round > 9);
   for (const held of [blocks, partial])
-    expect(logOf(held, { gcDepth: 4, slotDrop: 1, slotRegain: 30 }).commits[0]!.point.credits).toEqual([1, 1, 1]);
+    expect(blockLogOf(held, { gcDepth: 4, slotDrop: 1, slotRegain: 30 }).commits[0]!.point.credits).toEqual([1, 1, 1]);
 });

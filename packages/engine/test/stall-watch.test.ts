@@ -35,7 +35,7 @@ describe("the stall watch", () => {
 
   it.each([
     ["a command blocks the event loop", 10 * STALL_MS, false],
-    ["a commit takes many turns", STALL_CHECK_MS, true],
+    ["a commit takes many iterations", STALL_CHECK_MS, true],
   ])("reports no stall while %s", (_, stepMs, isApplying) => {
     const { machine, pass, replica, watch } = startWatch();
     replica.waitingBytes = 1;

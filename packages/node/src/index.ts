@@ -45,7 +45,7 @@ export {
   type ClientServer,
   call,
   type Listen,
-  type Log,
+  type Logger,
   type Outcome,
   type Role,
   type RunningReplica,

@@ -12,7 +12,7 @@ it("a replica makes a backup when the last one is old enough, and keeps the newe
   const cluster = await createLocalCluster({ replicas: 1 });
   const options = { directory: temporaryDirectory("backups"), everyHours: 1, keep: 2 };
   const schedule = (instruments = createMetrics().instruments) =>
-    scheduleBackups(cluster.replica(0), options, { instruments, log: SILENT });
+    scheduleBackups(cluster.replica(0), options, { instruments, logger: SILENT });
   const directory = join(options.directory, cluster.genesis.clusterId, "r1");
   mkdirSync(directory, { recursive: true });
   const days = ["2020-01-01", "2020-01-02", "2020-01-03"];
@@ -44,7 +44,7 @@ it("the backups of a member with the name .. stay in the folder of its cluster",
   const [replica, directory] = [cluster.replica(0), temporaryDirectory("backups")];
   await write(replica, "SET a 1");
   const name = vi.spyOn(replica, "name", "get").mockReturnValue("..");
-  const tools = { instruments: createMetrics().instruments, log: SILENT };
+  const tools = { instruments: createMetrics().instruments, logger: SILENT };
   const end = scheduleBackups(replica, { directory, everyHours: 1, keep: 1 }, tools);
   name.mockRestore();
   const find = () => readdirSync(directory, { recursive: true, encoding: "utf8" }).find((path) => /backup$/.test(path));

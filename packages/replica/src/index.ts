@@ -56,7 +56,7 @@ export { printDuration } from "./report/print-duration.ts";
 export { printTransfer } from "./report/print-transfer.ts";
 export { readVersion } from "./report/version.ts";
 export { limitLines } from "./telemetry/limited-log.ts";
-export { createLogger, type Logger } from "./telemetry/logger.ts";
+export { createLogger, type RootLogger } from "./telemetry/logger.ts";
 export { type StartStep, StartSteps } from "./telemetry/start-steps.ts";
 export { BreakableTransport, type LinkFaults, NO_LINK_FAULTS } from "./transport/breakable-transport.ts";
 export type { Transport } from "./transport/transport.ts";

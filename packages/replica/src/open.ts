@@ -1,7 +1,7 @@
 // Opens a replica. These modules and their libraries load slowly, so the verbs that run no replica do not import them.
 
 export { type Certified, issueCertificate, makeAuthority, type Subject } from "./crypto/authority.ts";
-export { fetchEnds, keepEnds } from "./members/first-ends.ts";
+export { fetchCertificates, keepCertificates } from "./members/first-certificates.ts";
 export {
   type ClusterDescription,
   describeCluster,

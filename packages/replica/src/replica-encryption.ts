@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import type { StatusReport } from "@quorate/client/api";
-import type { Log } from "@quorate/server";
+import type { Logger } from "@quorate/server";
 import { reencryptBackup } from "./backup/encrypted-backup.ts";
 import { type EncryptionKeys, findKey } from "./crypto/encryption-key.ts";
 import type { DataDirectory } from "./disk/log/data-directory.ts";
@@ -17,15 +17,15 @@ export class ReplicaEncryption {
   keys: EncryptionKeys;
   /** A member reads this file again after it has lost its disk. */
   readonly #initialState: InitialState | undefined;
-  readonly #log: Log;
+  readonly #logger: Logger;
   #isInitialStateBehind = false;
   /** Changes of files run one after the other. */
   #working: Promise<unknown> = Promise.resolve();
 
-  constructor(keys: EncryptionKeys, initialState: InitialState | undefined, log: Log) {
+  constructor(keys: EncryptionKeys, initialState: InitialState | undefined, logger: Logger) {
     this.keys = keys;
     this.#initialState = initialState;
-    this.#log = log;
+    this.#logger = logger;
   }
 
   /** Call it when the data directory is open, which proves the keys. */
@@ -40,7 +40,7 @@ export class ReplicaEncryption {
       await this.#encryptInitialState(keys);
       this.keys = keys;
       await data.rotateKey(keys);
-      if (before !== data.keyId) this.#log.info({ key: data.keyId, before }, "rotated the encryption key");
+      if (before !== data.keyId) this.#logger.info({ key: data.keyId, before }, "rotated the encryption key");
     });
   }
 
@@ -65,7 +65,7 @@ export class ReplicaEncryption {
       this.#isInitialStateBehind = false;
     } catch (error) {
       this.#isInitialStateBehind = true;
-      this.#log.warn({ path, error: String(error) }, "cannot encrypt the initial state with the first key");
+      this.#logger.warn({ path, error: String(error) }, "cannot encrypt the initial state with the first key");
     }
   }
 }

@@ -45,7 +45,7 @@ import {
   type CommitListener,
   type ConnectionExtension,
   type Identity,
-  type Log,
+  type Logger,
   type OpenBackup,
   type Outcome,
   parseAddress,
@@ -118,7 +118,7 @@ export interface ReplicaOptions {
   readonly skip?: readonly string[] | undefined;
   /** Opens the servers, which are closed before anything else. */
   readonly openServers?: (replica: RunningReplica) => Promise<readonly ClientServer[]>;
-  readonly log?: Log;
+  readonly logger?: Logger;
   readonly observer?: ReplicaObserver;
   /** Called at the end of each step of a start. */
   readonly onStep?: ((step: StartStep) => void) | undefined;
@@ -197,7 +197,7 @@ class OpenReplica implements OpenedReplica {
   readonly #encryption: ReplicaEncryption | undefined;
   readonly #clock: Clock;
   readonly #reports = new CandidateReports(this, () => this.#clock.monotonic());
-  readonly #log: Log;
+  readonly #logger: Logger;
   readonly #began: Millis;
   readonly #listeners = new Set<CommitListener>();
   readonly #blockListeners = new Set<(commands: readonly Words[]) => void>();
@@ -229,10 +229,10 @@ class OpenReplica implements OpenedReplica {
   #resolveStopped: (stopped: { readonly failure: Error | undefined }) => void = () => undefined;
 
   constructor(options: ReplicaOptions) {
-    const { genesis, member, clock = SYSTEM_CLOCK, log = SILENT, modules, nextKey, privateKey } = options;
+    const { genesis, member, clock = SYSTEM_CLOCK, logger = SILENT, modules, nextKey, privateKey } = options;
     this.#options = options;
     this.#clock = clock;
-    this.#log = log;
+    this.#logger = logger;
     this.#began = clock.monotonic();
     this.#firstLinks = new FirstLinks(this.peers, clock);
     this.name = member;
@@ -240,17 +240,20 @@ class OpenReplica implements OpenedReplica {
     this.#place = firstPlace(genesis, publicKeyOf(privateKey));
     checkName(member, this.#place);
     this.#cluster = clusterOf({ genesis, genesisHash: this.genesisHash });
-    this.#keys = new KeyRing({ genesisHash: this.genesisHash, privateKey, nextKey, log });
+    this.#keys = new KeyRing({ genesisHash: this.genesisHash, privateKey, nextKey, logger });
     const [hash, path] = [genesis.initialState, options.initialState];
     const initialState = hash && path ? { hash, path } : undefined;
-    this.#encryption = options.encryptionKeys && new ReplicaEncryption(options.encryptionKeys, initialState, log);
+    this.#encryption = options.encryptionKeys && new ReplicaEncryption(options.encryptionKeys, initialState, logger);
     checkLevel(genesis.level);
     checkFirstUsers(this.#cluster, modules);
     checkHeap(genesis.limits);
     this.genesis = genesis;
     this.machineConfig = configOf(genesis.limits);
     this.commands = commandTable(modules, genesis.level);
-    this.connections = new SharedByConnections(this, options.extensions ?? []);
+    this.connections = new SharedByConnections(
+      this,
+      (options.extensions ?? []).map((extension) => extension(this)),
+    );
     this.stopped = new Promise((resolve) => {
       this.#resolveStopped = resolve;
     });
@@ -320,7 +323,7 @@ class OpenReplica implements OpenedReplica {
     return () => this.#memberListeners.delete(listener);
   }
 
-  /** Not during the turn of the engine: pending commands get their answers first, and listeners may submit commands. */
+  /** Not during the iteration of the engine: pending commands get their answers first, and listeners may submit commands. */
   #announceSoon(): void {
     setImmediate(() => {
       if (this.#isStarted && this.#closing === undefined) this.#announce();
@@ -334,11 +337,11 @@ class OpenReplica implements OpenedReplica {
     if (this.#announced === `${epoch} ${role}`) return;
     this.#announced = `${epoch} ${role}`;
     if (epoch > 0 || role !== "member")
-      this.#log.info({ epoch, role, members: members.map(({ name }) => name) }, "members");
+      this.#logger.info({ epoch, role, members: members.map(({ name }) => name) }, "members");
     if (role === "leaving") for (const server of this.#servers) server.dismiss?.();
     // `stopped` settles also if the files cannot be closed.
     if (role === "retired")
-      this.close().catch((cause: unknown) => this.#log.warn({ cause }, "cannot close the replica"));
+      this.close().catch((cause: unknown) => this.#logger.warn({ cause }, "cannot close the replica"));
   }
 
   submit(submission: Submission, answer: (outcome: Outcome) => void): void {
@@ -518,8 +521,8 @@ class OpenReplica implements OpenedReplica {
     }
   }
 
-  endsFrom(epoch: number): readonly Uint8Array[] {
-    return this.#instance?.consensus.endsFrom(epoch) ?? [];
+  certificatesFrom(epoch: number): readonly Uint8Array[] {
+    return this.#instance?.consensus.certificatesFrom(epoch) ?? [];
   }
 
   async prove(entry: number, fromEpoch: number): Promise<Proof | undefined> {
@@ -688,7 +691,7 @@ class OpenReplica implements OpenedReplica {
 
   /** Ends an instance whose data is not used again, so errors are only logged. */
   async #discard(instance: Instance): Promise<void> {
-    await instance.end().catch((cause: unknown) => this.#log.warn({ cause }, "cannot close the failed instance"));
+    await instance.end().catch((cause: unknown) => this.#logger.warn({ cause }, "cannot close the failed instance"));
   }
 
   #instanceOptions(distrust: Distrust | undefined): InstanceOptions {
@@ -714,10 +717,10 @@ class OpenReplica implements OpenedReplica {
       modules: this.#options.modules,
       createTransport: (boot) => this.peers.share(createTransport(boot)),
       clock: this.#clock,
-      log: this.#log,
+      logger: this.#logger,
       observer: observer ?? NO_OBSERVER,
       onPressure: (pressure) => {
-        this.#log.warn({ pressure }, "free space of the data directory");
+        this.#logger.warn({ pressure }, "free space of the data directory");
         this.#pressure = pressure;
       },
       onBlock: (payload) => this.#accepted(payload),
@@ -742,7 +745,7 @@ class OpenReplica implements OpenedReplica {
 
   /** Handles the failure of an instance. Corruption leads to a recovery, any other failure stops the replica. */
   #failed(failure: Error): void {
-    this.#log.error({ error: failure.message, code: (failure as { code?: unknown }).code }, "replica failed");
+    this.#logger.error({ error: failure.message, code: (failure as { code?: unknown }).code }, "replica failed");
     const isCorruption = failure instanceof StorageError && failure.code === "corruption";
     const failed = this.#instance;
     if (!isCorruption || failed === undefined || this.#closing !== undefined) this.#stopAfter(failure);
@@ -766,7 +769,7 @@ class OpenReplica implements OpenedReplica {
     else if (now >= this.#advisedAt + ADVICE_EVERY_MS) {
       this.#advisedAt = now;
       const [finding] = this.#explain(true).findings;
-      if (finding?.severity !== "note") this.#log.warn({ why: finding?.what, todo: finding?.todo }, "not ready");
+      if (finding?.severity !== "note") this.#logger.warn({ why: finding?.what, todo: finding?.todo }, "not ready");
     }
   }
 
@@ -776,7 +779,7 @@ class OpenReplica implements OpenedReplica {
     // Until the recovered state is durable, an earlier one may be the best copy on this disk.
     if (ready && storage.flushedIndex >= Math.max(1, this.#readyIndex!))
       this.#instance?.data.removeEarlier().catch((cause: unknown) => {
-        this.#log.warn({ cause }, "cannot remove the data from before the recovery");
+        this.#logger.warn({ cause }, "cannot remove the data from before the recovery");
       });
     return {
       mode,

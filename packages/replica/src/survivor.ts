@@ -1,13 +1,13 @@
 // The newest data in the directory of a stopped replica: a state, and the commands that only its log has. They are applied in memory,
 // so no data in the directory change. The caller holds the lock of the directory.
 import { basename, join } from "node:path";
-import { type CommitIndex, concatBytes, decodeEnd, type Epoch } from "@quorate/core";
+import { type CommitIndex, concatBytes, decodeEpochCertificate, type Epoch } from "@quorate/core";
 import { divergenceIn, type LogRecord, MachineAdapter, type Replayed, replayLog } from "@quorate/engine";
 import type { Machine, Module } from "@quorate/machine";
 import { StorageError } from "./base/storage-error.ts";
 import { sha256 } from "./crypto/node-crypto.ts";
+import { CertificateFile } from "./disk/log/certificate-file.ts";
 import { statePaths } from "./disk/log/data-directory.ts";
-import { EndFile } from "./disk/log/end-file.ts";
 import { checkLevelFile } from "./disk/log/level-file.ts";
 import { readMeta } from "./disk/log/meta.ts";
 import { nodeFiles } from "./disk/log/node-files.ts";
@@ -69,8 +69,8 @@ export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> 
     const what = [`${directory} contains no usable data`, ...problems, "run the command on another member"];
     throw new StorageError(unusable[0]?.code ?? "configuration", what.join("; "));
   }
-  const last = (await readEnds(options)).at(-1);
-  const epoch = last === undefined ? clusterOf(options).first : decodeEnd(last)!.next;
+  const last = (await readCertificates(options)).at(-1);
+  const epoch = last === undefined ? clusterOf(options).first : decodeEpochCertificate(last)!.next;
   return { ...best, epoch, isCurrent: best.incarnation === meta?.incarnation, problems };
 }
 
@@ -90,11 +90,14 @@ export async function replayStopped(
       applying = index;
     },
   });
-  const [records, ends] = [await readLog(path, incarnation, options, problems), await readEnds(options)];
+  const [records, certificates] = [
+    await readLog(path, incarnation, options, problems),
+    await readCertificates(options),
+  ];
   try {
     const hash = (bytes: Uint8Array): Uint8Array => sha256(concatBytes([genesisHash, bytes]));
     const { first } = clusterOf(options);
-    const replayed = replayLog({ first, rules: rulesOf(genesis), hash, machine: adapter, records, ends });
+    const replayed = replayLog({ first, rules: rulesOf(genesis), hash, machine: adapter, records, certificates });
     if (replayed.hasUnread) problems.push(`${path} has later records, which cannot be applied to this state`);
     return { ...replayed, isDiverged: divergenceIn(records) !== undefined };
   } catch (cause) {
@@ -130,8 +133,8 @@ async function readLog(
   return records;
 }
 
-async function readEnds({ directory, genesisHash }: SurvivorOptions): Promise<readonly Uint8Array[]> {
-  const file = await EndFile.open(nodeFiles, directory, genesisHash);
+async function readCertificates({ directory, genesisHash }: SurvivorOptions): Promise<readonly Uint8Array[]> {
+  const file = await CertificateFile.open(nodeFiles, directory, genesisHash);
   file.close();
   return file.found;
 }

@@ -4,7 +4,8 @@ import { type ByteString, bytesOf, type Reply, textOf, utf8 } from "@quorate/mac
 import { Connection } from "./connection/connection.ts";
 import type { RunOptions } from "./connection/entry.ts";
 import { failureOf, splitError } from "./failure.ts";
-import type { RunningReplica, Submission } from "./running-replica.ts";
+import type { Submission } from "./replica-api.ts";
+import type { RunningReplica } from "./running-replica.ts";
 
 /** A word of a command. Strings are sent as UTF-8, numbers in decimal. */
 export type Word = string | number | bigint | Uint8Array;

@@ -1,6 +1,7 @@
 // A replica that is cut off or behind has an old state. So a backup begins with a linearizable read.
 import { type CallError, tryCall } from "./call.ts";
-import type { OpenBackup, RunningReplica } from "./running-replica.ts";
+import type { OpenBackup } from "./replica-api.ts";
+import type { RunningReplica } from "./running-replica.ts";
 
 type BackupOutcome =
   | { readonly kind: "open"; readonly backup: OpenBackup }

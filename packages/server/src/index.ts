@@ -24,9 +24,9 @@ export {
   DEFAULT_DEADLINE_MS,
   HELD_BYTES_MAX,
 } from "./connection/connection.ts";
-export type { Answer, Ending, Finish, LocalOptions, Make, RunOptions } from "./connection/entry.ts";
+export type { Answer, Ending, Finish, LocalOptions, Make, PendingCommand, RunOptions } from "./connection/entry.ts";
 export { ACCESS_REVOKED, indeterminateText, OUT_OF_SPACE, refusalText, spaceRefusal } from "./connection/errors.ts";
-export type { ConnectionExtension, ConnectionHandler, HandlerContext, PendingCommand } from "./connection/extension.ts";
+export type { ConnectionHandler, HandlerContext } from "./connection/extension.ts";
 export { NameTable } from "./connection/names.ts";
 export { SharedByConnections } from "./connection/shared.ts";
 export { TURN_MS_MAX, WorkQueue } from "./connection/work-queue.ts";
@@ -42,7 +42,7 @@ export {
   type SetValue,
 } from "./instruments.ts";
 export {
-  hashOfEnds,
+  hashOfCertificates,
   type JoinToken,
   keyOfSeed,
   newSeed,
@@ -51,11 +51,9 @@ export {
   tokenKeyOf,
 } from "./join-token.ts";
 export { listOf } from "./list-of.ts";
-export { type Log, SILENT } from "./log.ts";
+export { type Logger, SILENT } from "./log.ts";
 export { invitedName, JOIN_TOKEN_MS, memberCommand } from "./member-command.ts";
 export { MemberUrls } from "./member-urls.ts";
-export { extended, Resubmissions } from "./resubmissions.ts";
-export type { MissingRoute, Route, RouteSession, RouteSocket } from "./route.ts";
 export {
   type CommitListener,
   type Identity,
@@ -67,11 +65,14 @@ export {
   type Peers,
   type RefusalReason,
   type Role,
-  type RunningReplica,
   type SpacePressure,
   type Submission,
   type Words,
-} from "./running-replica.ts";
+} from "./replica-api.ts";
+export { extended, Resubmissions } from "./resubmissions.ts";
+export type { MissingRoute, Route, RouteSession, RouteSocket } from "./route.ts";
+export type { ConnectionExtension } from "./running-replica.ts";
+export { type RunningReplica } from "./running-replica.ts";
 export {
   type ClientControls,
   type ClientServer,

@@ -5,7 +5,7 @@ const token = {
   seed: Buffer.alloc(32, 7),
   genesisHash: Buffer.alloc(32, 9),
   epoch: 12,
-  endsHash: Buffer.alloc(32, 5),
+  certificatesHash: Buffer.alloc(32, 5),
   name: "db-4",
   addresses: [
     { host: "10.0.0.1", port: 9001 },

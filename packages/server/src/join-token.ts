@@ -1,15 +1,15 @@
 // The token with which a new replica joins: one word that holds the private key of an invitation, and where to use it.
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, randomBytes } from "node:crypto";
-import { decodeEnd, endStatement } from "@quorate/core";
+import { decodeEpochCertificate, epochEndStatement } from "@quorate/core";
 import { type Address, parseAddress, printAddress } from "./address.ts";
 
 export interface JoinToken {
   /** The seed of the invitation's Ed25519 key. */
   readonly seed: Uint8Array;
   readonly genesisHash: Uint8Array;
-  /** The epoch in which the token was made, and `hashOfEnds` of the certificates that lead to it. */
+  /** The epoch in which the token was made, and `hashOfCertificates` of the certificates that lead to it. */
   readonly epoch: number;
-  readonly endsHash: Uint8Array;
+  readonly certificatesHash: Uint8Array;
   /** The name of the new member. */
   readonly name: string;
   /** Addresses for peers of some members. */
@@ -38,13 +38,15 @@ export function tokenKeyOf(seed: Uint8Array): string {
 }
 
 /** Covers no signatures, because each member may have those of another quorum. */
-export function hashOfEnds(ends: readonly Uint8Array[]): Uint8Array {
-  return ends.reduce((hash, end) => hash.update(endStatement("", decodeEnd(end)!)), createHash("sha256")).digest();
+export function hashOfCertificates(ends: readonly Uint8Array[]): Uint8Array {
+  return ends
+    .reduce((hash, end) => hash.update(epochEndStatement("", decodeEpochCertificate(end)!)), createHash("sha256"))
+    .digest();
 }
 
-export function printJoinToken({ addresses, endsHash, epoch, genesisHash, name, seed }: JoinToken): string {
+export function printJoinToken({ addresses, certificatesHash, epoch, genesisHash, name, seed }: JoinToken): string {
   const text = [epoch, name, ...addresses.map(printAddress)].join(" ");
-  const body = Buffer.concat([seed, genesisHash, endsHash, Buffer.from(text)]);
+  const body = Buffer.concat([seed, genesisHash, certificatesHash, Buffer.from(text)]);
   return PREFIX + Buffer.concat([checkOf(body), body]).toString("base64url");
 }
 
@@ -57,8 +59,8 @@ export function parseJoinToken(text: string): JoinToken | undefined {
   const addresses = words.flatMap((word) => parseAddress(word) ?? []);
   if (addresses.length === 0) return undefined;
   const hashAt = (at: number): Uint8Array => body.subarray(SEED_BYTES + at, SEED_BYTES + at + HASH_BYTES);
-  const [seed, genesisHash, endsHash] = [body.subarray(0, SEED_BYTES), hashAt(0), hashAt(HASH_BYTES)];
-  return { seed, genesisHash, epoch: Number(epoch), endsHash, name, addresses };
+  const [seed, genesisHash, certificatesHash] = [body.subarray(0, SEED_BYTES), hashAt(0), hashAt(HASH_BYTES)];
+  return { seed, genesisHash, epoch: Number(epoch), certificatesHash, name, addresses };
 }
 
 /** Finds mistakes of copying; it is no protection. */

@@ -1,10 +1,10 @@
 // The interface of the structured log. A pino logger implements it, as does any object that a test or an application passes.
 
-export interface Log {
+export interface Logger {
   debug(facts: object, text: string): void;
   info(facts: object, text: string): void;
   warn(facts: object, text: string): void;
   error(facts: object, text: string): void;
 }
 
-export const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} };
+export const SILENT: Logger = { debug() {}, info() {}, warn() {}, error() {} };

@@ -3,8 +3,8 @@ import { scaled } from "@quorate/test-kit";
 import { Driver, encoded } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
+import type { Outcome, Submission } from "./replica-api.ts";
 import { Resubmissions } from "./resubmissions.ts";
-import type { Outcome, Submission } from "./running-replica.ts";
 
 const SCRIPT = "for i = 1, tonumber(ARGV[2]) do end return redis.call('RPUSH', KEYS[1], ARGV[1])";
 

@@ -6,7 +6,7 @@
 // by one large command after the other.
 import type { Millis } from "@quorate/core";
 import { bytesOf, payloadBytes, RESUME } from "@quorate/machine";
-import type { Outcome, RefusalReason, Submission } from "./running-replica.ts";
+import type { Outcome, RefusalReason, Submission } from "./replica-api.ts";
 
 type Answer = (outcome: Outcome) => void;
 

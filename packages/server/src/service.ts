@@ -2,11 +2,11 @@
 import type { Module } from "@quorate/machine";
 import type { Access } from "./access/access.ts";
 import type { ServerTls } from "./certificates.ts";
-import type { ConnectionExtension } from "./connection/extension.ts";
 import type { Instruments } from "./instruments.ts";
-import type { Log } from "./log.ts";
+import type { Logger } from "./log.ts";
+import type { Identity } from "./replica-api.ts";
 import type { MissingRoute, Route } from "./route.ts";
-import type { Identity, RunningReplica } from "./running-replica.ts";
+import type { ConnectionExtension, RunningReplica } from "./running-replica.ts";
 import type { ClientServer, Listen } from "./server.ts";
 import type { Setting } from "./settings.ts";
 
@@ -46,7 +46,7 @@ export interface Founder extends Pick<Identity, "secret"> {
   readonly isMember: boolean;
 }
 
-export type RouteHost = Pick<ServerHost, "replica" | "access" | "log" | "instruments">;
+export type RouteHost = Pick<ServerHost, "replica" | "access" | "logger" | "instruments">;
 
 export interface ServerDefinition<Settings extends object = object> {
   /** For help texts: `Redis`. */
@@ -74,7 +74,7 @@ export interface ServerHost<Settings extends object = object> {
   readonly tls: ServerTls | undefined;
   /** Only the settings that have a value. */
   readonly settings: Settings;
-  readonly log: Log;
+  readonly logger: Logger;
   readonly instruments: Instruments;
   /** The open servers of the replica. The list grows while the replica starts. */
   readonly servers: readonly ClientServer[];

@@ -5,7 +5,8 @@ import type { SoloReplica } from "@quorate/test-kit/solo-replica";
 import { OPEN } from "../../../services/redis/test/server/open-server.ts";
 import { Connection, type ConnectionOptions } from "../src/connection/connection.ts";
 import type { Ending } from "../src/connection/entry.ts";
-import type { Outcome, RunningReplica, Words } from "../src/running-replica.ts";
+import type { Outcome, Words } from "../src/replica-api.ts";
+import type { RunningReplica } from "../src/running-replica.ts";
 
 export const words = (line: string): Words => line.split(" ").map(bytesOf);
 const textOf = (reply: Reply): string =>

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { OPEN } from "../../../services/redis/test/server/open-server.ts";
 import type { Access } from "../src/access/access.ts";
-import type { Outcome } from "../src/running-replica.ts";
+import type { Outcome } from "../src/replica-api.ts";
 import { connect, ManualReplica, replied, words } from "./connect.ts";
 
 const isWrite = (name: string): boolean => name.startsWith("SET");

@@ -75,7 +75,7 @@ export { EXERCISES } from "./machine/exercises/index.ts";
 export type { CommandOptions, MachineClient, Observation, Result, Step as Turn } from "./machine/machine-client.ts";
 export { type MachineWorkloadOptions, machineWorkload, type WeightedExercise } from "./machine/machine-workload.ts";
 export { replyValue, type Words, wordsOf } from "./machine/words.ts";
-export { missedMarks, RUN_MARKS } from "./run/marks.ts";
+export { missedEvents, RUN_EVENTS } from "./run/event-counts.ts";
 export { checkRun, type Outcome, type RunStats, runScenario } from "./run/run-scenario.ts";
 export { type RunOptions, ScenarioRun } from "./run/scenario-run.ts";
 export { interruptTransfer } from "./scenario/interrupted-transfers.ts";

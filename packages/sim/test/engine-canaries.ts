@@ -2,6 +2,7 @@
 import type { Thresholds } from "@quorate/core";
 import {
   Certifier,
+  Decider,
   decodeMessage,
   EpochCore,
   EpochSupervisor,
@@ -10,7 +11,6 @@ import {
   Signer,
   StrippedBlocks,
   TargetSearch,
-  Verdicts,
   WithheldBlocks,
 } from "@quorate/engine/internals";
 import { createRng } from "../src/rng.ts";
@@ -61,9 +61,9 @@ const returnToForger: Canary["scenario"] = () => ({
 
 /** Changes a threshold of all members. */
 function change(name: "link" | "skip", by: number): void {
-  const { turn } = EpochCore.prototype;
+  const { iterate: turn } = EpochCore.prototype;
   const changed = new WeakSet<Thresholds>();
-  replace(EpochCore.prototype, "turn", function (this: EpochCore, ...args) {
+  replace(EpochCore.prototype, "iterate", function (this: EpochCore, ...args) {
     const thresholds = this.committee.thresholds as { -readonly [Name in keyof Thresholds]: Thresholds[Name] };
     if (!changed.has(thresholds)) thresholds[name] += by;
     changed.add(thresholds);
@@ -76,7 +76,7 @@ export const ENGINE_CANARIES: readonly Canary[] = [
     name: "commit-threshold",
     about: "one vote commits a block",
     scenario: ofThree,
-    sabotage: () => replace(Verdicts.prototype, "isCommitted", ({ voteStake }) => voteStake >= 1),
+    sabotage: () => replace(Decider.prototype, "isCommitted", ({ voteStake }) => voteStake >= 1),
     report: /log/,
   },
   {

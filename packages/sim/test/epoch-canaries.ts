@@ -1,8 +1,8 @@
 // Broken rules of the hand-over between epochs. Each has a named scenario.
-import { endStatement, isSigned, ReceiptVerifier } from "@quorate/core";
+import { epochEndStatement, isSigned, ReceiptVerifier } from "@quorate/core";
 import {
-  Ends,
   EngineRuntime,
+  EpochChain,
   EpochSupervisor,
   Follower,
   Forwarder,
@@ -30,8 +30,8 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     about: "the signature of one honest member ends an epoch",
     scenario: named("first-signer-crashes"),
     sabotage() {
-      replace(Ends.prototype, "stakeNeeded", 1);
-      replace(Ends.prototype, "isValid", () => true);
+      replace(EpochChain.prototype, "stakeNeeded", 1);
+      replace(EpochChain.prototype, "isValid", () => true);
     },
     verdict: "no-progress",
     report: /write in the next epoch: missing/,
@@ -51,9 +51,9 @@ export const EPOCH_CANARIES: readonly Canary[] = [
   },
   {
     name: "leave-at-end",
-    about: "a removed member leaves as soon as it has the End",
+    about: "a removed member leaves as soon as it has the epoch certificate",
     scenario: named("only-member-replaced"),
-    sabotage: () => replace(EpochSupervisor.prototype, "isSucceeded", true),
+    sabotage: () => replace(EpochSupervisor.prototype, "hasNextEpochStarted", true),
     verdict: "no-progress",
     report: /not quiet/,
   },
@@ -96,11 +96,17 @@ export const EPOCH_CANARIES: readonly Canary[] = [
   },
   {
     name: "end-checked-with-new-keys",
-    about: "the next committee may sign the End",
+    about: "the next committee may sign the epoch certificate",
     scenario: named("forged-end"),
     sabotage: () =>
-      replace(Ends.prototype, "isValid", (end) =>
-        isSigned(end.next, 1, endStatement(CLUSTER, end), end.signatures, toyKeys([]).verify),
+      replace(EpochChain.prototype, "isValid", (certificate) =>
+        isSigned(
+          certificate.next,
+          1,
+          epochEndStatement(CLUSTER, certificate),
+          certificate.signatures,
+          toyKeys([]).verify,
+        ),
       ),
     report: /has two committees/,
   },
@@ -131,7 +137,7 @@ export const EPOCH_CANARIES: readonly Canary[] = [
   },
   {
     name: "checksum-in-end",
-    about: "the End that removes a key has only the checksum of crash mode",
+    about: "the epoch certificate that removes a key has only the checksum of crash mode",
     scenario: named("stolen-key-after-end"),
     broken: { uses: BASIC_WORKLOAD },
     report: /\d+ false reads/,
@@ -145,11 +151,11 @@ export const EPOCH_CANARIES: readonly Canary[] = [
   },
   {
     name: "checksum-proves-state",
-    about: "the checksum in a later End proves a state from before the removal of a key",
+    about: "the checksum in a later epoch certificate proves a state from before the removal of a key",
     scenario: named("stolen-key-before-two-ends"),
     sabotage() {
-      const { add } = Ends.prototype;
-      replace(Ends.prototype, "add", function (this: Ends, bytes) {
+      const { add } = EpochChain.prototype;
+      replace(EpochChain.prototype, "add", function (this: EpochChain, bytes) {
         add.call(this, bytes);
         this.distrusting = this.epoch;
         this.provenDigest = this.last!.digest;

@@ -1,5 +1,5 @@
 // Broken rules of a guarded cluster.
-import { PayloadPace } from "@quorate/engine/internals";
+import { PayloadRateLimit } from "@quorate/engine/internals";
 import { Guard, UsedSignatures } from "@quorate/machine/internals";
 import { forgedUsers } from "../src/scenario/named/forged-users.ts";
 import { fullBlocks } from "../src/scenario/named/full-blocks.ts";
@@ -24,7 +24,7 @@ export const GUARD_CANARIES: readonly Canary[] = [
     name: "payloads-unpaced",
     about: "members sign full blocks at any rate",
     scenario: () => fullBlocks,
-    sabotage: () => replace(PayloadPace.prototype, "allowedAt", () => 0),
+    sabotage: () => replace(PayloadRateLimit.prototype, "allowedAt", () => 0),
     report: /flood/,
   },
 ];

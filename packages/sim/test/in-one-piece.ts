@@ -11,7 +11,7 @@ export const {
   distantLearner,
   distantMember,
   interruptTransfer,
-  missedMarks,
+  missedEvents,
   randomMachineScenario,
   randomMemberScenario,
   randomOutageScenario,

@@ -1,6 +1,6 @@
 import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { missedMarks, runScenario, SCENARIOS } from "./in-one-piece.ts";
+import { missedEvents, runScenario, SCENARIOS } from "./in-one-piece.ts";
 
 const SAMPLE = [
   "idle-silence",
@@ -24,16 +24,17 @@ const SAMPLE = [
 const sample = SCENARIOS.filter(({ name }) => SAMPLE.includes(name));
 
 describe("a named scenario", () => {
-  const marks: Record<string, number> = {};
+  const traceEvents: Record<string, number> = {};
 
   it.each(atScale("all") ? SCENARIOS : sample)("$name holds: $about", (scenario) => {
     const { reasons, stats, undecided, verdict } = runScenario(scenario, { seed: 1 });
     expect({ verdict, reasons, undecided }).toEqual({ verdict: "held", reasons: [], undecided: [] });
-    for (const [mark, count] of Object.entries(stats.marks)) marks[mark] = (marks[mark] ?? 0) + count;
+    for (const [event, count] of Object.entries(stats.traceEvents))
+      traceEvents[event] = (traceEvents[event] ?? 0) + count;
   });
 
-  it.runIf(atScale("all"))("exists for each mark", () => {
-    expect(missedMarks(marks, "named")).toEqual([]);
+  it.runIf(atScale("all"))("exists for each trace event", () => {
+    expect(missedEvents(traceEvents, "named")).toEqual([]);
   });
 
   it("has a unique name", () => {

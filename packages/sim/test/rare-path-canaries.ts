@@ -2,11 +2,11 @@
 import {
   Answers,
   type Block,
+  BlockManager,
   CertificateForm,
   Certifier,
   EpochCore,
   hasMember,
-  Intake,
   OwnBlocks,
   Recovery,
 } from "@quorate/engine/internals";
@@ -40,24 +40,24 @@ function dropOwnBlocks(): void {
   replace(Answers.prototype, "lacksAbove", function (this: Answers, round, author) {
     return Number.isFinite(lacksAbove.call(this, round, author)) ? round : Number.POSITIVE_INFINITY;
   });
-  replace(Intake.prototype, "mustKeep", () => false);
+  replace(BlockManager.prototype, "mustKeep", () => false);
   replace(EpochCore.prototype, "durable", function (this: EpochCore, upTo) {
-    const { dag, intake, log, own, self } = this;
-    intake.offer = (block) => {
+    const { dag, blockManager, committer, own, self } = this;
+    blockManager.offer = (block) => {
       const parents: (Block | undefined)[] = [];
       for (let member = 0; member < dag.members; member++)
-        if (member !== self && hasMember(block.strong, member)) parents.push(dag.get(block.round - 1, member));
-      block.forEachLate(dag.members, (round, author) => author !== self && parents.push(dag.get(round, author)));
-      if (block.previous <= log.horizon || dag.get(block.previous, self) || parents.includes(undefined)) {
-        Intake.prototype.offer.call(intake, block, self);
+        if (member !== self && hasMember(block.strongParents, member)) parents.push(dag.get(block.round - 1, member));
+      block.forEachWeakParent(dag.members, (round, author) => author !== self && parents.push(dag.get(round, author)));
+      if (block.previous <= committer.horizon || dag.get(block.previous, self) || parents.includes(undefined)) {
+        BlockManager.prototype.offer.call(blockManager, block, self);
         return;
       }
       dag.add(block, parents as Block[]);
-      log.accepted(block);
+      committer.accepted(block);
       own.accepted(block);
     };
     durable.call(this, upTo);
-    Reflect.deleteProperty(intake, "offer");
+    Reflect.deleteProperty(blockManager, "offer");
   });
 }
 

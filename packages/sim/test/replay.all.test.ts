@@ -44,14 +44,14 @@ function crashAndReplay(seed: number, members: number, byzantine: number) {
   // The log may decide a commit that the other members have not applied yet.
   world.events.runUntil(world.now + 1_000);
 
-  const { ends, records, state } = survivor.disk;
+  const { certificates, records, state } = survivor.disk;
   const { hash, verify } = toyKeys([]);
   const cluster = { id: CLUSTER, first: world.first, verify };
   const machine = createMachine({ cluster, modules: [redisModule], store: new MemoryStore() });
   if (state !== undefined) machine.restore(state.pieces, state);
   const replayedDigests = new Map<number, string>();
   const adapter = adaptMachine(machine, { committed: ({ index }) => replayedDigests.set(index, machine.digest) });
-  const replayed = replayLog({ first: world.first, rules: RULES, hash, machine: adapter, records, ends });
+  const replayed = replayLog({ first: world.first, rules: RULES, hash, machine: adapter, records, certificates });
   const answer = machine.query(wordsOf(["LRANGE", "list", 0, -1]), 0);
   const list = "reply" in answer ? listOf(answer.reply) : [];
   const differs = [...replayedDigests].some(

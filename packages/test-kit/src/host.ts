@@ -11,7 +11,7 @@ export function testHost(replica: RunningReplica, fields: Partial<ServerHost> = 
     listen: { host: "127.0.0.1", port: 0 },
     tls: undefined,
     settings: {},
-    log: SILENT,
+    logger: SILENT,
     instruments: fields.instruments ?? createMetrics().instruments,
     servers: [],
     openRoutes: () => Promise.resolve([]),

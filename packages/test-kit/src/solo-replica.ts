@@ -155,7 +155,7 @@ class Solo implements SoloReplica {
     this.machine = createMachine({ store: new MemoryStore(), modules: [redisModule, ...modules], config });
     this.machineConfig = this.machine.config;
     this.commands = this.machine.commands;
-    this.connections = new SharedByConnections(this, [redisExtension]);
+    this.connections = new SharedByConnections(this, [redisExtension(this)]);
     this.#clock = options.clock ?? Date.now;
     this.#grouped = options.grouped ?? false;
     this.stopped = new Promise((resolve) => {
@@ -241,7 +241,7 @@ class Solo implements SoloReplica {
     return undefined;
   }
 
-  endsFrom(): readonly Uint8Array[] {
+  certificatesFrom(): readonly Uint8Array[] {
     return [];
   }
 

@@ -9,7 +9,7 @@ import {
   type ClientMemory,
   type ClientServer,
   type Instruments,
-  type Log,
+  type Logger,
   type MemberUrls,
   type MemoryUser,
   NO_SIGN_IN,
@@ -39,7 +39,7 @@ export interface ServerContext {
   readonly replica: RunningReplica;
   readonly access: Access;
   readonly limits: HttpLimits;
-  readonly log: Log;
+  readonly logger: Logger;
   readonly watches: Watches;
   readonly instruments: Instruments;
   readonly urls: MemberUrls;

@@ -14,7 +14,7 @@ import {
   fetchWith,
   isOwnAuthority,
   type Listen,
-  type Log,
+  type Logger,
   listenAt,
   MemberUrls,
   type MissingRoute,
@@ -77,7 +77,7 @@ class HttpServer implements ClientServer {
   readonly #admission: Admission;
   readonly #refusals: RefusalLog;
   readonly #requests: Counter;
-  readonly #log: Log;
+  readonly #logger: Logger;
   readonly #server: Server;
   readonly #connections: Connections;
   readonly #upgrades: WebSocketServer;
@@ -103,7 +103,7 @@ class HttpServer implements ClientServer {
       faults,
       limits,
       instruments,
-      log,
+      logger,
     }: HttpServerOptions,
     routes: readonly (Route | MissingRoute)[],
   ) {
@@ -114,12 +114,12 @@ class HttpServer implements ClientServer {
     this.#connections = new Connections(this.#limits.connectionsMax);
     const memory = new ClientMemory(this.#limits.heldBytesMax);
     this.#admission = new Admission(this.#limits, memory);
-    this.#refusals = new RefusalLog(log, instruments);
+    this.#refusals = new RefusalLog(logger, instruments);
     this.#requests = instruments.counter("http_requests_total", "HTTP requests, by route and status.", [
       "route",
       "code",
     ]);
-    this.#log = log;
+    this.#logger = logger;
     this.#fetchOther = fetchForOthers(tls);
     const watches = new Watches({ replica, access, limits: this.#limits });
     instruments.gauge("watchers", "Open watches over HTTP and WebSocket.", (set) => set(watches.count));
@@ -131,7 +131,7 @@ class HttpServer implements ClientServer {
       replica,
       access,
       limits: this.#limits,
-      log,
+      logger,
       instruments,
       urls: new MemberUrls({
         replica,
@@ -200,7 +200,9 @@ class HttpServer implements ClientServer {
       this.#refusals.add("tls", { remote: socket.remoteAddress, error: error.message }),
     );
     await listenAt({ host, port }, server, this.name);
-    server.on("error", (error) => this.#log.error({ server: "http", error: error.message }, "the HTTP server failed"));
+    server.on("error", (error) =>
+      this.#logger.error({ server: "http", error: error.message }, "the HTTP server failed"),
+    );
     const bound = server.address() as AddressInfo;
     this.address = bound.family === "IPv6" ? `[${bound.address}]:${bound.port}` : `${bound.address}:${bound.port}`;
     this.#context.urls.open({ host, port: bound.port });
@@ -263,7 +265,10 @@ class HttpServer implements ClientServer {
       const { statusCode } = response;
       this.#requests.inc({ route, code: String(statusCode) });
       const ms = Math.round(performance.now() - began);
-      this.#log.debug({ server: "http", method: request.method, route, status: statusCode, ms }, "answered a request");
+      this.#logger.debug(
+        { server: "http", method: request.method, route, status: statusCode, ms },
+        "answered a request",
+      );
     }
     admitted.finish();
     end();
@@ -336,7 +341,7 @@ class HttpServer implements ClientServer {
     else {
       // A response that has begun can only be cut off.
       if (response.headersSent) response.destroy();
-      this.#log.error(
+      this.#logger.error(
         { server: "http", route: exchange.route, error: String(error), stack: (error as Error)?.stack },
         "a request failed",
       );

@@ -2,7 +2,7 @@
 import type { MemberChanged, MemberChangeRequest, MembersReport } from "@quorate/client/api";
 import { OPERATORS_PANEL, operatorsVote, toHex } from "@quorate/core";
 import {
-  hashOfEnds,
+  hashOfCertificates,
   invitedName,
   isGuarded,
   JOIN_TOKEN_MS,
@@ -159,8 +159,8 @@ function invite(
   const seed = newSeed();
   const { tokenKey = tokenKeyOf(seed) } = request;
   const expiresAt = Math.floor(replica.unixTime()) + ttlMs;
-  const ends = replica.endsFrom(0);
-  const chain = { genesisHash: replica.genesisHash, epoch: ends.length, endsHash: hashOfEnds(ends) };
+  const ends = replica.certificatesFrom(0);
+  const chain = { genesisHash: replica.genesisHash, epoch: ends.length, certificatesHash: hashOfCertificates(ends) };
   const token = printJoinToken({ seed, ...chain, name, addresses });
   return { invitation: { name, token, expiresAt }, tokenKey };
 }

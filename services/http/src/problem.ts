@@ -2,7 +2,7 @@
 //
 // One table maps error codes to statuses, so an error has the same status on every route.
 import type { Answer, Problem } from "@quorate/client/api";
-import { countRefusals, type Instruments, type Log } from "@quorate/server";
+import { countRefusals, type Instruments, type Logger } from "@quorate/server";
 
 export class HttpProblem extends Error {
   override readonly name: string = "HttpProblem";
@@ -98,17 +98,17 @@ export function problemOf(answer: Exclude<Answer, { outcome: "committed" }>): Ht
 
 /** Counts and logs refused requests. */
 export class RefusalLog {
-  readonly #log: Log;
+  readonly #logger: Logger;
   readonly #count: (reason: string) => void;
 
-  constructor(log: Log, instruments: Instruments) {
-    this.#log = log;
+  constructor(logger: Logger, instruments: Instruments) {
+    this.#logger = logger;
     this.#count = countRefusals(instruments, "http");
   }
 
   /** `facts` must not contain secrets: neither the URL nor the body. */
   add(reason: string, facts: object): void {
     this.#count(reason);
-    this.#log.warn({ server: "http", reason, ...facts }, "refused a request");
+    this.#logger.warn({ server: "http", reason, ...facts }, "refused a request");
   }
 }

@@ -28,7 +28,7 @@ export async function getReceipt(exchange: Exchange): Promise<void> {
 
 export function getEnds(exchange: Exchange): void {
   const { replica } = exchange.server;
-  const ends = replica.endsFrom(exchange.queryWhole("from", 0) ?? 0).slice(0, ENDS_MAX);
+  const ends = replica.certificatesFrom(exchange.queryWhole("from", 0) ?? 0).slice(0, ENDS_MAX);
   exchange.sendJson(200, {
     epoch: replica.epoch.epoch,
     ends: ends.map(base64),

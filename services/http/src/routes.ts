@@ -96,7 +96,7 @@ const FROM_EPOCH: Parameter = {
   name: "from",
   in: "query",
   type: "integer",
-  description: "The newest epoch that the client has verified. The End certificates of earlier epochs are left out.",
+  description: "The newest epoch that the client has verified. The epoch certificates of earlier epochs are left out.",
 };
 const VERBOSE: Parameter = { name: "verbose", in: "query", type: "boolean", description: "List every check." };
 

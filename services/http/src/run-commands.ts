@@ -33,7 +33,7 @@ export function runCommands(
   commands: readonly PreparedCommand[],
 ): Promise<readonly FinishedCommand[]> {
   const { signIn, response } = exchange;
-  const { replica, access, limits, log } = exchange.server;
+  const { replica, access, limits, logger } = exchange.server;
   const withinMs = commands.length === 1 ? commands[0]!.withinMs : undefined;
   const deadlineMs = Math.min(
     limits.deadlineMs,
@@ -43,7 +43,7 @@ export function runCommands(
     const finished: FinishedCommand[] = [];
     let replyBytesTotal = 0;
     const onBroken = (): void => connection.close();
-    const audit = auditTo(log, { server: "http", remote: exchange.request.socket.remoteAddress });
+    const audit = auditTo(logger, { server: "http", remote: exchange.request.socket.remoteAddress });
     const connection = new Connection({ replica, access, audit, deadlineMs, onBroken, onDefect: reject });
     connection.signedIn = signIn;
     const onClientGone = (): void => {

@@ -105,7 +105,7 @@ export class RouteClient implements MemoryUser {
       const answer = await this.#session.answer(message.toString("utf8"));
       if (answer !== undefined) this.#send(answer);
     } catch (error) {
-      this.#server.log.error(
+      this.#server.logger.error(
         { server: "http", error: String(error), stack: (error as Error)?.stack },
         "a request failed",
       );

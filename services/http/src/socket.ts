@@ -67,7 +67,7 @@ export class ClientSocket implements MemoryUser {
     this.#connection = new Connection({
       replica: server.replica,
       access: server.access,
-      audit: auditTo(server.log, { server: "http", remote }),
+      audit: auditTo(server.logger, { server: "http", remote }),
       limits: PENDING,
       deadlineMs: server.limits.deadlineMs,
       onBroken: () => this.#closeBroken(),
@@ -275,7 +275,7 @@ export class ClientSocket implements MemoryUser {
   }
 
   #fail(error: unknown): void {
-    this.#server.log.error(
+    this.#server.logger.error(
       { server: "http", route: "/v1/ws", error: String(error), stack: (error as Error)?.stack },
       "a WebSocket failed",
     );

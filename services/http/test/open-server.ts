@@ -4,7 +4,7 @@ import { request } from "node:http";
 import { connect, type Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { createMetrics } from "@quorate/replica/open";
-import type { Access, ClientServer, Listen, Log } from "@quorate/server";
+import type { Access, ClientServer, Listen, Logger } from "@quorate/server";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
@@ -71,7 +71,7 @@ export async function openServer({
   metrics.watch({ status: () => replica.status(), census: () => undefined, transport: () => undefined });
   const lines: string[] = [];
   const server = await startHttpServer({
-    ...testHost(replica, { access, instruments: metrics.instruments, listen, log: logTo(lines), servers, tls }),
+    ...testHost(replica, { access, instruments: metrics.instruments, listen, logger: logTo(lines), servers, tls }),
     limits,
     hosts,
     origins,
@@ -152,7 +152,7 @@ export function readToEnd(socket: Socket): Promise<string> {
   });
 }
 
-function logTo(lines: string[]): Log {
+function logTo(lines: string[]): Logger {
   const write =
     (level: string) =>
     (facts: object, text: string): void => {

@@ -124,7 +124,7 @@ async function fetchReceipt(
   throw new QuorateError("UNPROVEN", `no replica has proven receipt ${number} (${why})`);
 }
 
-/** Adds the End certificates that the replica has left out. */
+/** Adds the epoch certificates that the replica has left out. */
 function completed(text: string, verifier: Verifier): string {
   const receipt = decodeReceipt(bytesOf(text))!;
   return toBase64(encodeReceipt({ ...receipt, ends: verifier.ends.slice(0, receipt.epoch).map(bytesOf) }));

@@ -16,7 +16,7 @@ import { type Entry, readEntry } from "./entry.ts";
 
 export interface VerifyOptions {
   /**
-   * Refuses the signatures of earlier epochs, whose keys may be stolen by now. Such keys can also sign End certificates, so
+   * Refuses the signatures of earlier epochs, whose keys may be stolen by now. Such keys can also sign epoch certificates, so
    * `takeEnds` must have got those up to this epoch from a source that you trust. Default: 0.
    */
   readonly epochMin?: number;
@@ -25,11 +25,11 @@ export interface VerifyOptions {
 export interface Verifier {
   /** The newest epoch that this verifier has checked. */
   readonly epoch: number;
-  /** The End certificates that lead to it, in base64. */
+  /** The epoch certificates that lead to it, in base64. */
   readonly ends: readonly string[];
   /** Returns what the receipt proves. Otherwise throws a `QuorateError` with the code `UNPROVEN`. */
   verify(receipt: string, options?: VerifyOptions): Promise<Entry>;
-  /** Checks and keeps End certificates, such as those of `GET /v1/ends`. The first one ends the epoch `from`; default: 0. */
+  /** Checks and keeps epoch certificates, such as those of `GET /v1/ends`. The first one ends the epoch `from`; default: 0. */
   takeEnds(ends: readonly string[], from?: number): Promise<void>;
 }
 
@@ -50,7 +50,10 @@ export async function createVerifier(genesis: string): Promise<Verifier> {
     },
     async verify(receipt, { epochMin = 0 } = {}) {
       if (epochMin > trusted)
-        throw new QuorateError("USAGE", `epochMin needs the Ends up to epoch ${epochMin}; give them to takeEnds first`);
+        throw new QuorateError(
+          "USAGE",
+          `epochMin needs the epoch certificates up to epoch ${epochMin}; give them to takeEnds first`,
+        );
       const { entry, epoch } = await run(verifier.verify(bytesOf(receipt)));
       if (epoch >= epochMin) return readEntry(entry, epoch);
       throw new QuorateError("UNPROVEN", `the receipt is of epoch ${epoch}, before ${epochMin}; get it again`);

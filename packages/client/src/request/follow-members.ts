@@ -3,7 +3,7 @@
 // Each response names the epoch of its replica. The client reads the members when that epoch is new, when a replica fails,
 // and at long intervals. It uses a new URL only after a replica of the same cluster has answered there.
 //
-// The members, the bound and each URL count like any other result: if f + 1 replicas report them. End certificates would not
+// The members, the bound and each URL count like any other result: if f + 1 replicas report them. epoch certificates would not
 // suffice, because they name no URL.
 import type { MembersReport } from "../base/api.ts";
 import { monotonic } from "../base/clock.ts";

@@ -133,7 +133,7 @@ function planOf({ byzantine, crash, regions, stakes, up }: Input): Plan | string
 const THRESHOLDS: readonly (readonly [keyof PlannedThresholds, en: string, zh: string])[] = [
   ["quorum", "references commit a block", "个引用提交一个区块"],
   [
-    "overlap",
+    "readQuorum",
     "replies make a linearizable read, or restore a member that lost its disk",
     "个回复完成一次线性一致读，或恢复丢失磁盘的成员",
   ],

@@ -1,4 +1,4 @@
-// Certificates: statements with the signatures of members. The chain of End certificates leads from the genesis to the present
+// Certificates: statements with the signatures of members. The chain of epoch certificates leads from the genesis to the present
 // committee, so a process that has only the genesis can check every other certificate.
 import { concatBytes, encodeUtf8 } from "../bytes.ts";
 import { Reader } from "../codec/reader.ts";
@@ -14,7 +14,7 @@ export type Signatures = ReadonlyMap<MemberNumber, Uint8Array>;
 export type Verify = (publicKey: Uint8Array, statement: Uint8Array, signature: Uint8Array) => boolean;
 
 /** The last commit of an epoch is `next.start`. A quorum of that epoch has the state after it on disk. */
-export interface EndHeader {
+export interface EpochEnd {
   readonly next: Epoch;
   /** Log time of the commit. */
   readonly time: Millis;
@@ -22,28 +22,28 @@ export interface EndHeader {
   readonly digest: Digest;
 }
 
-export interface End extends EndHeader {
+export interface EpochCertificate extends EpochEnd {
   readonly signatures: Signatures;
 }
 
 const DIGEST_BYTES_MAX = 64;
 
 /** The bytes that members sign. `cluster` is the hash of the genesis in hex. */
-export function endStatement(cluster: string, header: EndHeader): Uint8Array {
+export function epochEndStatement(cluster: string, header: EpochEnd): Uint8Array {
   const writer = new Writer(512);
   writeHeader(writer, header);
   return concatBytes([encodeUtf8(`quorate end 1\0${cluster}\0`), writer.finish()]);
 }
 
-export function encodeEnd(end: End): Uint8Array {
+export function encodeEpochCertificate(certificate: EpochCertificate): Uint8Array {
   const writer = new Writer(1024);
-  writeHeader(writer, end);
-  writeSignatures(writer, end.signatures);
+  writeHeader(writer, certificate);
+  writeSignatures(writer, certificate.signatures);
   return writer.finish();
 }
 
 /** Undefined if the bytes are malformed. Checks no signature. */
-export function decodeEnd(bytes: Uint8Array): End | undefined {
+export function decodeEpochCertificate(bytes: Uint8Array): EpochCertificate | undefined {
   const reader = new Reader(bytes);
   const end = {
     next: readEpoch(reader),
@@ -56,10 +56,10 @@ export function decodeEnd(bytes: Uint8Array): End | undefined {
 }
 
 /** Whether a quorum of this epoch has signed the certificate as its end. */
-export function isEndOf(cluster: string, epoch: Epoch, end: End, verify: Verify): boolean {
-  if (end.next.epoch !== epoch.epoch + 1) return false;
+export function isCertificateOf(cluster: string, epoch: Epoch, certificate: EpochCertificate, verify: Verify): boolean {
+  if (certificate.next.epoch !== epoch.epoch + 1) return false;
   const { quorum } = createCommittee(epoch).thresholds;
-  return isSigned(epoch, quorum, endStatement(cluster, end), end.signatures, verify);
+  return isSigned(epoch, quorum, epochEndStatement(cluster, certificate), certificate.signatures, verify);
 }
 
 /** The stake of the members of this epoch among the signers. */
@@ -97,7 +97,7 @@ export function readSignatures(reader: Reader): Signatures {
   return new Map(Array.from({ length }, () => [reader.varint(), reader.take(SIGNATURE_BYTES)] as const));
 }
 
-function writeHeader(writer: Writer, { digest, next, time }: EndHeader): void {
+function writeHeader(writer: Writer, { digest, next, time }: EpochEnd): void {
   writeEpoch(writer, next);
   writer.varint(time);
   writer.sizedHex(digest);

@@ -31,8 +31,8 @@ describe("thresholds", () => {
     [7, 2, 0, 5, 5, 5, 3],
     [20, 0, 9, 11, 10, 19, 2],
   ])("of n = %i, f = %i, c = %i: quorum %i, overlap %i, skip %i, link %i", (total, byzantine, crash, ...amounts) => {
-    const { link, overlap, quorum, skip, ...rest } = thresholds(ones(total), { crash, byzantine });
-    expect([quorum, overlap, skip, link]).toEqual(amounts);
+    const { link, readQuorum, quorum, skip, ...rest } = thresholds(ones(total), { crash, byzantine });
+    expect([quorum, readQuorum, skip, link]).toEqual(amounts);
     expect(rest).toEqual({ total, crash, byzantine });
   });
 
@@ -52,7 +52,7 @@ describe("thresholds", () => {
  * quorum. Blocks count only with the signatures of a quorum. Sets are bit masks.
  */
 function findViolations(stakes: readonly number[], amounts: Thresholds): readonly string[] {
-  const { byzantine, crash, link, overlap, quorum, skip } = amounts;
+  const { byzantine, crash, link, readQuorum, quorum, skip } = amounts;
   const all = 2 ** stakes.length - 1;
   const stakeOf = Array.from({ length: all + 1 }, (_, set) =>
     stakes.reduce((sum, stake, member) => sum + ((set >> member) & 1) * stake, 0),
@@ -64,13 +64,13 @@ function findViolations(stakes: readonly number[], amounts: Thresholds): readonl
   for (const faulty of sets.filter((set) => stakeOf[set]! <= byzantine)) {
     for (const one of quorums) {
       for (const other of quorums) must((one & other & ~faulty) !== 0, "two equivocating blocks can count");
-      for (const replies of sets.filter((set) => stakeOf[set]! >= overlap))
+      for (const replies of sets.filter((set) => stakeOf[set]! >= readQuorum))
         must((one & replies & ~faulty) !== 0, "a read can miss an acknowledged write");
     }
     for (const down of sets.filter((set) => stakeOf[set]! <= crash)) {
       const left = stakeOf[all & ~faulty & ~down]!;
       must(left >= quorum, "the remaining members are no quorum");
-      must(left >= overlap, "the remaining members cannot answer a read");
+      must(left >= readQuorum, "the remaining members cannot answer a read");
     }
   }
   for (const votes of sets) {
@@ -100,7 +100,7 @@ describe("the model of all sets of members", () => {
 
   it("finds no violation in changed thresholds that satisfy all invariants, and finds some in others", () => {
     let [valid, invalid] = [0, 0];
-    const changeArb = fc.tuple(fc.constantFrom("quorum", "overlap", "skip", "link"), fc.constantFrom(-2, -1, 1, 2));
+    const changeArb = fc.tuple(fc.constantFrom("quorum", "readQuorum", "skip", "link"), fc.constantFrom(-2, -1, 1, 2));
     fc.assert(
       fc.property(committeeArb, changeArb, ({ amounts, stakes }, [name, by]) => {
         const changed = { ...amounts, [name]: amounts[name as "quorum"] + by };
@@ -119,11 +119,11 @@ describe("the model of all sets of members", () => {
   it.each([
     [5, 2, 0, "quorum", -1, "two equivocating blocks can count"],
     [5, 2, 0, "quorum", 1, "the remaining members are no quorum"],
-    [5, 2, 0, "overlap", -1, "a read can miss an acknowledged write"],
+    [5, 2, 0, "readQuorum", -1, "a read can miss an acknowledged write"],
     [5, 1, 0, "link", 1, "an anchor can miss a committed block"],
     [5, 1, 0, "skip", -1, "a skipped slot can be linked"],
     [4, 0, 1, "quorum", -1, "two equivocating blocks can count"],
-    [4, 0, 1, "overlap", -1, "a read can miss an acknowledged write"],
+    [4, 0, 1, "readQuorum", -1, "a read can miss an acknowledged write"],
   ] as const)("reports for n = %i, c = %i, f = %i with %s changed by %i: %s", (n, crash, byzantine, name, by, text) => {
     const base = thresholds(ones(n), { crash, byzantine });
     const wrong = { ...base, [name]: base[name] + by };

@@ -21,7 +21,7 @@ export interface Thresholds {
    */
   readonly quorum: number;
   /** 2f + c + 1, which shares an honest member with every quorum. Reads and members that lost their disk need so many answers. */
-  readonly overlap: number;
+  readonly readQuorum: number;
   /** Blames that skip a slot directly. */
   readonly skip: number;
   /** Votes in an anchor's history that commit a slot indirectly. */
@@ -78,7 +78,7 @@ export function thresholds(stakes: readonly number[], { byzantine, crash }: Faul
     crash,
     byzantine,
     quorum: total - down,
-    overlap: 2 * byzantine + crash + 1,
+    readQuorum: 2 * byzantine + crash + 1,
     skip: 2 * down + 1,
     link: total - 2 * down,
   };
@@ -151,17 +151,17 @@ export function assertThresholds(thresholds: Thresholds): void {
 }
 
 export function thresholdInvariants(thresholds: Thresholds): readonly ThresholdInvariant[] {
-  const { total: n, crash: c, byzantine: f, quorum: Q, overlap, skip, link } = thresholds;
+  const { total: n, crash: c, byzantine: f, quorum: Q, readQuorum, skip, link } = thresholds;
   return [
     atLeast("n − f − c ≥ Q", "the remaining members must be a quorum", n - f - c, Q),
     atLeast("2Q > n + f", "two quorums must share an honest member", 2 * Q, n + f + 1),
     atLeast(
       "Q − f + overlap > n",
       "every answer set must include an honest member of each quorum",
-      Q - f + overlap,
+      Q - f + readQuorum,
       n + 1,
     ),
-    atLeast("Q ≥ overlap", "the remaining members must be able to answer", Q, overlap),
+    atLeast("Q ≥ overlap", "the remaining members must be able to answer", Q, readQuorum),
     atLeast("2Q − n ≥ link", "every later anchor must see the votes of a commit", 2 * Q - n, link),
     atLeast("n − skip < link", "a skipped slot must not be committed indirectly", link, n - skip + 1),
     atLeast("Q + skip > n", "a slot must not be both committed and skipped", Q + skip, n + 1),

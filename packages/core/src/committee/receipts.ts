@@ -1,6 +1,6 @@
 // Receipts prove that a command and its reply are in the log. docs/receipts.md specifies the bytes.
 //
-//   genesis ──► End certificates ──► committee ──► certificate of a head ──► hash chain ──► entry
+//   genesis ──► epoch certificates ──► committee ──► certificate of a head ──► hash chain ──► entry
 //
 // The state machine keeps the chain. Only commands that ask for a receipt enter it, so other commands cost no hash.
 import { concatBytes, encodeUtf8, equalBytes } from "../bytes.ts";
@@ -40,7 +40,7 @@ export interface Proof extends Certificate {
   readonly previous: Uint8Array;
   /** The hashes of the later entries, up to the certified head. */
   readonly leaves: readonly Uint8Array[];
-  /** The End certificates of the last epochs before `epoch`, oldest first. */
+  /** The epoch certificates of the last epochs before `epoch`, oldest first. */
   readonly ends: readonly Uint8Array[];
 }
 

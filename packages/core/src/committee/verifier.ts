@@ -1,9 +1,16 @@
-// Verifies receipts and End certificates with the genesis alone. Every byte of a receipt is covered by a check.
+// Verifies receipts and epoch certificates with the genesis alone. Every byte of a receipt is covered by a check.
 //
 // The methods yield their hashes and signatures to the caller, because WebCrypto is asynchronous and the simulator is not.
 import { equalBytes } from "../bytes.ts";
 import { Reader } from "../codec/reader.ts";
-import { decodeEnd, type End, encodeEnd, endStatement, type Signatures, signedStake } from "./certificates.ts";
+import {
+  decodeEpochCertificate,
+  type EpochCertificate,
+  encodeEpochCertificate,
+  epochEndStatement,
+  type Signatures,
+  signedStake,
+} from "./certificates.ts";
 import { createCommittee } from "./committee.ts";
 import type { Epoch } from "./epoch.ts";
 import { decodeReceipt, headInput, headStatement, leafInput, type Receipt } from "./receipts.ts";
@@ -23,7 +30,7 @@ export class ReceiptVerifier {
   readonly #cluster: string;
   readonly #first: Epoch;
   /** By the epoch that they end. */
-  readonly #ends: { readonly end: End; readonly bytes: Uint8Array }[] = [];
+  readonly #ends: { readonly end: EpochCertificate; readonly bytes: Uint8Array }[] = [];
 
   /** `cluster` is the hash of the genesis in hex. */
   constructor(cluster: string, first: Epoch) {
@@ -41,18 +48,20 @@ export class ReceiptVerifier {
     return this.#ends.map(({ bytes }) => bytes);
   }
 
-  /** Verifies and keeps the End of an epoch. Throws a `ProofError`. */
+  /** Verifies and keeps the certificate of an epoch. Throws a `ProofError`. */
   *takeEnd(number: number, bytes: Uint8Array): Verification<void> {
     const epoch = this.#epochAt(number);
     if (this.#ends[number] !== undefined && equalBytes(this.#ends[number].bytes, bytes)) return;
-    const end = decodeEnd(bytes);
-    if (end?.next.epoch !== number + 1 || !equalBytes(encodeEnd(end), bytes))
-      throw new ProofError(`the End of epoch ${number} is malformed`);
-    const statement = endStatement(this.#cluster, end);
-    yield* this.#checkQuorum(`the End of epoch ${number}`, epoch, statement, end.signatures);
+    const end = decodeEpochCertificate(bytes);
+    if (end?.next.epoch !== number + 1 || !equalBytes(encodeEpochCertificate(end), bytes))
+      throw new ProofError(`the certificate of epoch ${number} is malformed`);
+    const statement = epochEndStatement(this.#cluster, end);
+    yield* this.#checkQuorum(`the certificate of epoch ${number}`, epoch, statement, end.signatures);
     const known = (this.#ends[number] ??= { end, bytes });
-    if (!equalBytes(endStatement(this.#cluster, known.end), statement))
-      throw new ProofError(`a quorum has signed two different Ends of epoch ${number}; its keys are not secret`);
+    if (!equalBytes(epochEndStatement(this.#cluster, known.end), statement))
+      throw new ProofError(
+        `a quorum has signed two different epoch certificates of epoch ${number}; its keys are not secret`,
+      );
   }
 
   /** Returns the receipt if a quorum has applied its entry. Throws a `ProofError`. */
@@ -76,7 +85,9 @@ export class ReceiptVerifier {
 
   #epochAt(number: number): Epoch {
     if (number > this.#ends.length)
-      throw new ProofError(`the End of epoch ${this.#ends.length} is missing; get the receipt with all Ends`);
+      throw new ProofError(
+        `the certificate of epoch ${this.#ends.length} is missing; get the receipt with all epoch certificates`,
+      );
     return this.#ends[number - 1]?.end.next ?? this.#first;
   }
 

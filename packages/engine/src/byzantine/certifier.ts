@@ -3,10 +3,10 @@
 import { type AuthorIndex, type Committee, equalBytes, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { Block, isProposal, withSignatures } from "../dag/block.ts";
+import { type BlockSignature, decodeSignatures, encodeSignatures, isFor, keyOf } from "../dag/certificate.ts";
 import { StrippedBlocks } from "../dag/stripped-blocks.ts";
 import type { Crypto, Links } from "../ports.ts";
 import type { Budgets } from "../sync/budgets.ts";
-import { type BlockSignature, decodeSignatures, encodeSignatures, isFor, keyOf } from "./certificate.ts";
 import type { KeptSignature, Signatures } from "./signatures.ts";
 import type { Signer } from "./signer.ts";
 import type { WithheldBlocks } from "./withheld.ts";
@@ -71,7 +71,7 @@ export class Certifier {
   /** Takes a proposal, a stripped block or a certified block from another member. */
   receive(block: Block, from: AuthorIndex, now: Millis): void {
     // A certificate proves only its block and older ones.
-    if (block.round <= this.#core.log.horizon) return;
+    if (block.round <= this.#core.committer.horizon) return;
     this.identify(block);
     if (isProposal(block.bytes!)) {
       if (block.author !== from) return;
@@ -81,20 +81,20 @@ export class Certifier {
     else this.#receiveSigned(block, from, now);
   }
 
-  /** Checks a certificate only if it proves a block that the intake takes. */
+  /** Checks a certificate only if it proves a block that the block manager takes. */
   #receiveSigned(block: Block, from: AuthorIndex, now: Millis): void {
-    const { dag, intake } = this.#core;
+    const { dag, blockManager } = this.#core;
     const chain = [...this.#stripped.take(from, block), block];
-    const needed = chain.find((proved) => intake.admits(proved, from));
+    const needed = chain.find((proved) => blockManager.admits(proved, from));
     if (needed === undefined || !this.#budgets.allows(from, "certificates", now)) return;
     const accepted = dag.get(block.round, block.author);
     if (!(accepted !== undefined ? equalBytes(accepted.digest, block.digest) : this.#isCertified(block))) {
       this.#ignore(from);
       return;
     }
-    for (const proved of chain) intake.offer(proved, from);
-    // The intake had no room, so the sender could repeat the certificate.
-    if (intake.isNew(needed)) this.#budgets.charge(from, "certificates", 1, now);
+    for (const proved of chain) blockManager.offer(proved, from);
+    // The block manager had no room, so the sender could repeat the certificate.
+    if (blockManager.isNew(needed)) this.#budgets.charge(from, "certificates", 1, now);
     else this.#withheld.missed(block.author, this.#isUnsent(block));
   }
 
@@ -106,16 +106,16 @@ export class Certifier {
 
   #ignore(member: AuthorIndex): void {
     this.isIgnored[member] = true;
-    this.#core.mark("member-ignored", { member });
+    this.#core.trace("member-ignored", { member });
   }
 
   /** Takes a member's refusal to sign the own proposal of this round, and schedules the withdrawal. */
   refused(from: AuthorIndex, round: Round, now: Millis): void {
-    const { mark, own, pace } = this.#core;
+    const { trace, own, pacemaker } = this.#core;
     if (own.proposed !== this.#own || round !== this.#own?.round || Number.isFinite(this.#withdrawAt)) return;
     const doublings = Math.min(REFUSED_DOUBLINGS_MAX, this.#withdrawalsInRow);
-    this.#withdrawAt = now + (REFUSED_MS + 4 * pace.messageMs) * 2 ** doublings;
-    mark("proposal-refused", { member: from, round });
+    this.#withdrawAt = now + (REFUSED_MS + 4 * pacemaker.messageMs) * 2 ** doublings;
+    trace("proposal-refused", { member: from, round });
   }
 
   /** Takes a member's signature. */
@@ -124,7 +124,7 @@ export class Certifier {
   }
 
   /** Accepts the proposals that a quorum has signed. */
-  turn(now: Millis): void {
+  certify(now: Millis): void {
     const own = this.#core.own.proposed;
     if (own !== undefined && own !== this.#own) {
       if (!own.recovered) this.#withdrawalsInRow = 0;
@@ -139,7 +139,7 @@ export class Certifier {
     const changed = this.#signatures.takeChanged();
     for (const key of changed) {
       const signatures = this.#waiting(key) && this.#quorumFor(key);
-      if (signatures !== undefined) this.#certify(signatures, changed);
+      if (signatures !== undefined) this.#accept(signatures, changed);
     }
     if (now >= this.#withdrawAt) this.#withdraw(now);
   }
@@ -158,21 +158,21 @@ export class Certifier {
     const block = this.#core.own.proposed;
     this.wakeAt = block === undefined ? Number.POSITIVE_INFINITY : this.#resendAt;
     if (block === undefined) return;
-    const patienceMs = RESEND_MS + 4 * this.#core.pace.messageMs;
+    const patienceMs = RESEND_MS + 4 * this.#core.pacemaker.messageMs;
     const { joiningUntil } = this.#signer;
     // The other members probably wait too, and have not lost the proposal.
     if (this.#resendAt > 0 && joiningUntil !== undefined) this.wakeAt = this.#resendAt = joiningUntil + patienceMs;
     if (now < this.#resendAt) return;
     this.wakeAt = this.#resendAt = now + patienceMs;
     const signers = this.#signatures.of(keyOf(block.digest));
-    for (const [member, isLinked] of this.#core.pace.linked.entries())
+    for (const [member, isLinked] of this.#core.pacemaker.linked.entries())
       if (isLinked && !signers.has(member)) this.#links.send(member, "blocks", block.bytes!);
   }
 
-  /** The proposal with this key, if it still needs a certificate and the intake would take it. */
+  /** The proposal with this key, if it still needs a certificate and the block manager would take it. */
   #waiting(key: string): Block | undefined {
     const block = this.#signer.proposal(key);
-    return block !== undefined && this.#core.intake.admits(block, block.author) ? block : undefined;
+    return block !== undefined && this.#core.blockManager.admits(block, block.author) ? block : undefined;
   }
 
   /** Valid signatures of a quorum for a block, if there are enough. Checks no more signatures than that takes. */
@@ -200,11 +200,11 @@ export class Certifier {
   }
 
   /**
-   * Accepts each of the `changed` proposals that all of these signatures cover, and removes its key: a full intake drops the block,
+   * Accepts each of the `changed` proposals that all of these signatures cover, and removes its key: a full block manager drops the block,
    * which then still waits. The blocks get the same certificate, which the log stores once.
    */
-  #certify(signatures: Quorum, changed: Set<string>): void {
-    const { dag, intake } = this.#core;
+  #accept(signatures: Quorum, changed: Set<string>): void {
+    const { dag, blockManager } = this.#core;
     const certificate = encodeSignatures(signatures);
     const [first] = signatures.values();
     for (const key of first!.keys) {
@@ -213,7 +213,7 @@ export class Certifier {
       changed.delete(key);
       const certified = new Block(withSignatures(block.content, certificate), dag.members);
       certified.digest = block.digest;
-      intake.offer(certified, block.author);
+      blockManager.offer(certified, block.author);
     }
   }
 

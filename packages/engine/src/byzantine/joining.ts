@@ -14,12 +14,12 @@ const WAIT_MS_MAX = 1000;
 const LATE_SHARE = 1 / 3;
 /** A member that was late so often in a row is slow. No member waits for it until it is in time again. */
 const LATE_ROUNDS_MAX = 2;
-/** A member without a block in so many rounds before is not expected. */
+/** A member without a block in this many rounds before is not expected. */
 const RECENT_ROUNDS = 2;
 
 export class Joining {
   readonly #core: EpochCore;
-  /** The newest round of a signed proposal, when the first one was signed, and `Pace.workedMs` at that time. */
+  /** The newest round of a signed proposal, when the first one was signed, and `Pacemaker.workedMs` at that time. */
   #round: Round = 0;
   #beganAt: Millis = 0;
   #workedMs: Millis = 0;
@@ -40,13 +40,13 @@ export class Joining {
     if (round <= this.#round) return;
     this.#round = round;
     this.#beganAt = now;
-    this.#workedMs = this.#core.pace.workedMs;
+    this.#workedMs = this.#core.pacemaker.workedMs;
     this.#lateAt = Number.POSITIVE_INFINITY;
   }
 
   /** The end of a wait that began at `since`. `signedRound` gives the round of a member's newest signed proposal. */
   until(since: Millis, now: Millis, signedRound: (member: AuthorIndex) => Round): Millis {
-    const { committee, dag, own, pace, self } = this.#core;
+    const { committee, dag, own, pacemaker, self } = this.#core;
     const round = this.#round;
     // A member cannot join while its older proposal lacks signatures.
     if (dag.top !== round || (own.proposed?.round ?? round) < round) return since;
@@ -55,13 +55,13 @@ export class Joining {
       const head = dag.headRound(member);
       if (Math.max(head, member === self ? own.round : signedRound(member)) >= round)
         stake += committee.stakes[member]!;
-      else if (pace.linked[member] && head >= round - RECENT_ROUNDS)
+      else if (pacemaker.linked[member] && head >= round - RECENT_ROUNDS)
         isExpected ||= this.#lateRounds[member]! < LATE_ROUNDS_MAX;
     }
     if (stake >= committee.thresholds.quorum)
       this.#lateAt = Math.min(this.#lateAt, now + LATE_SHARE * (now - this.#beganAt));
     if (!isExpected) return since;
-    const busyUntil = since + WORK_FACTOR * (pace.workedMs - this.#workedMs - BUSY_MS);
+    const busyUntil = since + WORK_FACTOR * (pacemaker.workedMs - this.#workedMs - BUSY_MS);
     return Math.min(this.#lateAt, busyUntil, this.#beganAt + WAIT_MS_MAX);
   }
 }

@@ -1,8 +1,8 @@
 // Byzantine mode: makes, remembers and checks signatures for blocks. One signature covers all blocks that a member signs at the same
 // time. Under load, a member therefore makes one or two signatures in a round. It checks only as many of the others as it needs.
 import { type AuthorIndex, concatBytes, equalBytes } from "@quorate/core";
+import { type BlockSignature, keysIn } from "../dag/certificate.ts";
 import type { Counters, Crypto } from "../ports.ts";
-import { type BlockSignature, keysIn } from "./certificate.ts";
 
 /** Rounds whose signatures are remembered. A member makes at most one for each block of a round. */
 const KEPT_ROUNDS = 2;

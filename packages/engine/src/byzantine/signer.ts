@@ -2,6 +2,7 @@
 //
 // An honest member signs the blocks of an author in the order of their rounds, one in each round, and only if they continue the
 // author's chain. Two certificates share an honest signer, so all certified blocks of an author form one chain.
+
 import {
   type AuthorIndex,
   type BlockRef,
@@ -14,18 +15,18 @@ import {
 } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { Block } from "../dag/block.ts";
+import { type BlockSignature, keyOf } from "../dag/certificate.ts";
 import { hasMember } from "../dag/mask.ts";
-import { FETCH, type Message, REFUSAL, SIGNATURE } from "../messages.ts";
-import type { Log } from "../ports.ts";
+import { FETCH, REFUSAL, SIGNATURE } from "../frame-kinds.ts";
+import { type Message } from "../messages.ts";
+import type { BlockLog } from "../ports.ts";
 import { blockCommandsMax } from "../propose/submissions.ts";
+import { SIGNED_RECORD } from "../record-kinds.ts";
 import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "../time/cluster-clock.ts";
-import { type BlockSignature, keyOf } from "./certificate.ts";
 import { Joining } from "./joining.ts";
-import type { PayloadPace } from "./payload-pace.ts";
+import type { PayloadRateLimit } from "./payload-rate-limit.ts";
 import type { Signatures } from "./signatures.ts";
 
-/** First byte of the record of a signature. */
-export const SIGNED_KIND = 34;
 /** Proposals of each author that are kept. */
 const PROPOSALS_MAX = 2;
 /** Replaces a digest that was lost with the disk. */
@@ -52,16 +53,16 @@ interface SignedBlock {
 interface SignerPorts {
   /** Sends to all linked members. */
   readonly broadcast: (message: Message) => void;
-  readonly log: Log;
-  readonly payloads: PayloadPace;
+  readonly blockLog: BlockLog;
+  readonly payloads: PayloadRateLimit;
   readonly signatures: Signatures;
 }
 
 export class Signer {
   readonly #core: EpochCore;
   readonly #clock: ClusterClock;
-  readonly #log: Log;
-  readonly #payloads: PayloadPace;
+  readonly #blockLog: BlockLog;
+  readonly #payloads: PayloadRateLimit;
   readonly #signatures: Signatures;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #broadcast: SignerPorts["broadcast"];
@@ -88,12 +89,12 @@ export class Signer {
   constructor(
     core: EpochCore,
     clock: ClusterClock,
-    { broadcast, log, payloads, signatures }: SignerPorts,
+    { broadcast, blockLog, payloads, signatures }: SignerPorts,
     send: (to: AuthorIndex, message: Message) => void,
   ) {
     this.#core = core;
     this.#clock = clock;
-    this.#log = log;
+    this.#blockLog = blockLog;
     this.#payloads = payloads;
     this.#signatures = signatures;
     this.#send = send;
@@ -118,7 +119,7 @@ export class Signer {
   proposed(block: Block, now: Millis): void {
     // No allowance covers the time to decode and postpone a command. The size of a block alone would allow 65,536 of them.
     let isValid = block.commands <= blockCommandsMax(this.#core.committee.members.length);
-    block.forEachLate(this.#core.committee.members.length, (round) => {
+    block.forEachWeakParent(this.#core.committee.members.length, (round) => {
       if (!this.#core.isInReach(block.round, round)) isValid = false;
     });
     if (!isValid) return;
@@ -149,8 +150,8 @@ export class Signer {
   run(now: Millis, wall: Millis): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
     this.joiningUntil = undefined;
-    if (this.#core.own.chain.kind === "unknown" || this.#core.log.isRestoring) return;
-    const latest = Math.max(this.#clock.reached(now, wall) + STAMP_AHEAD_MS_MAX, this.#core.log.point.time);
+    if (this.#core.own.chain.kind === "unknown" || this.#core.committer.isRestoring) return;
+    const latest = Math.max(this.#clock.reached(now, wall) + STAMP_AHEAD_MS_MAX, this.#core.committer.point.time);
     for (const proposals of this.#proposals)
       for (const proposal of proposals) {
         const { block } = proposal;
@@ -166,7 +167,7 @@ export class Signer {
           lacking.length === 0 &&
           this.#isTimely(block, latest) &&
           this.isChained(block) &&
-          this.#core.intake.isValid(block)
+          this.#core.blockManager.isValid(block)
         ) {
           proposal.isSigned = true;
           this.#payloads.count(block, now);
@@ -212,8 +213,8 @@ export class Signer {
     this.#joining.proposed(block, now);
     if (this.#hasWaiting) return;
     this.#heldAt = now;
-    const { dag, pace } = this.#core;
-    this.#holdUntil = now + Math.max(pace.batchMs, (pace.messageMs * dag.members) / MEMBERS_MAX);
+    const { dag, pacemaker } = this.#core;
+    this.#holdUntil = now + Math.max(pacemaker.batchMs, (pacemaker.messageMs * dag.members) / MEMBERS_MAX);
   }
 
   /**
@@ -221,11 +222,11 @@ export class Signer {
    * sync and one signature then cover all of them.
    */
   #expectsMore(): boolean {
-    const { dag, pace } = this.#core;
+    const { dag, pacemaker } = this.#core;
     const ownRound = this.#core.own.round;
     const isDue = (member: AuthorIndex) =>
       dag.top >= ownRound || [1, 2].some((back) => (dag.get(ownRound - back, member)?.commands ?? 0) > 0);
-    return pace.linked.some(
+    return pacemaker.linked.some(
       (isLinked, member) =>
         isLinked && this.#signed[member]!.round < ownRound && dag.headRound(member) === ownRound - 1 && isDue(member),
     );
@@ -287,7 +288,7 @@ export class Signer {
   }
 
   get #patienceMs(): Millis {
-    return 2 + 2 * this.#core.pace.messageMs;
+    return 2 + 2 * this.#core.pacemaker.messageMs;
   }
 
   /** Whether the block comes after the author's last block that this member signed, and does not leave it out. */
@@ -316,20 +317,20 @@ export class Signer {
       if (dag.get(round, author) === undefined) lacking.push({ round, author });
     };
     for (let member = 0; member < dag.members; member++) {
-      if (block.round > 1 && hasMember(block.strong, member)) check(block.round - 1, member);
-      if (member !== block.author && hasMember(block.same, member)) check(block.round, member);
+      if (block.round > 1 && hasMember(block.strongParents, member)) check(block.round - 1, member);
+      if (member !== block.author && hasMember(block.sameRoundVotes, member)) check(block.round, member);
     }
-    block.forEachLate(dag.members, check);
+    block.forEachWeakParent(dag.members, check);
     return lacking;
   }
 
   #write(signed: SignedBlock, round: Round): void {
     const writer = new Writer(64);
-    writer.byte(SIGNED_KIND);
+    writer.byte(SIGNED_RECORD);
     writer.byte(signed.author);
     writer.varint(signed.round);
     writer.raw(signed.digest);
-    this.#log.append(round, writer.finish());
+    this.#blockLog.append(round, writer.finish());
     this.#signed[signed.author] = signed;
   }
 }

@@ -5,7 +5,8 @@
 // pass on the author's next blocks as soon as they accept them. Such a block arrives with the proposals that reference it.
 import type { AuthorIndex, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
-import { FETCH, type Message } from "../messages.ts";
+import { FETCH } from "../frame-kinds.ts";
+import { type Message } from "../messages.ts";
 
 /** A block of an honest author can be late too, and each member sends a copy. So the first request covers few rounds. */
 const ROUNDS_MIN = 8;
@@ -76,16 +77,16 @@ export class WithheldBlocks {
 
   /** The longer a series lasts, the further the request reaches. */
   #request(author: AuthorIndex, round: Round): void {
-    const { mark, pace } = this.#core;
+    const { trace, pacemaker } = this.#core;
     const last = this.#series.get(author);
     if (last !== undefined && round + ROUNDS_MIN / 2 < last.upTo) return;
     const since = last !== undefined && round < last.upTo + SERIES_GAP ? last.since : round;
     const upTo = round + Math.min(ROUNDS_MAX, ROUNDS_MIN + 2 * (round - since));
     this.#series.set(author, { since, upTo });
     // The author could otherwise deliver each block at the end of the wait, and keep its slots.
-    pace.pass(author, upTo);
-    mark("blocks-withheld", { member: author, round });
-    for (const [member, isLinked] of pace.linked.entries())
+    pacemaker.pass(author, upTo);
+    trace("blocks-withheld", { member: author, round });
+    for (const [member, isLinked] of pacemaker.linked.entries())
       if (isLinked && member !== author) this.#send(member, { kind: FETCH, blocks: [{ author, round: upTo }] });
   }
 }

@@ -3,11 +3,12 @@
 //   kind 1 · size and certificate · for each block: size and content
 //
 // A record needs no other one, so the log may begin or end at any record.
-import { equalBytes, Reader, Writer } from "@quorate/core";
-import { BLOCK_KIND, type Block, withSignatures } from "./block.ts";
 
-/** First byte of a record of several blocks. */
-const BLOCKS_KIND = 35;
+import { equalBytes, Reader, Writer } from "@quorate/core";
+import { BLOCK_KIND } from "../frame-kinds.ts";
+import { BLOCKS_RECORD } from "../record-kinds.ts";
+import { type Block, withSignatures } from "./block.ts";
+
 /** A member that asks for one block makes the replica read the whole record. */
 const CONTENT_BYTES_MAX = 64 * 1024;
 
@@ -28,7 +29,7 @@ export function recordOf(blocks: readonly Block[]): Uint8Array {
   const { bytes, signatures } = blocks[0]!;
   if (blocks.length === 1) return bytes!;
   const writer = new Writer(blocks.reduce((sum, { content }) => sum + 3 + content.length, 4 + signatures.length));
-  writer.byte(BLOCKS_KIND);
+  writer.byte(BLOCKS_RECORD);
   writer.sized(signatures);
   for (const { content } of blocks) writer.sized(content);
   return writer.finish();
@@ -36,7 +37,7 @@ export function recordOf(blocks: readonly Block[]): Uint8Array {
 
 /** The bytes of each block in a record of any kind. */
 export function blocksIn(record: Uint8Array): readonly Uint8Array[] {
-  if (record[0] !== BLOCKS_KIND) return record[0] === BLOCK_KIND ? [record] : [];
+  if (record[0] !== BLOCKS_RECORD) return record[0] === BLOCK_KIND ? [record] : [];
   const reader = new Reader(record.subarray(1));
   const certificate = reader.sized(record.length);
   const blocks: Uint8Array[] = [];

@@ -1,18 +1,17 @@
 // A block and its bytes. The same bytes are the log record and the frame that other members receive.
 //
-//   kind 1 · flags 1 · author 1 · late parents 1 · epoch 4 · round 4 · previous 4 · time 8 · commands 4 · ahead 6
-//   · mask of parents in the round before · mask of votes in the same round · late parents (author 1, round 4)
+//   kind 1 · flags 1 · author 1 · weak parents 1 · epoch 4 · round 4 · previous 4 · time 8 · commands 4 · ahead 6
+//   · mask of parents in the round before · mask of votes in the same round · weak parents (author 1, round 4)
 //   · in Byzantine mode: digest of the author's previous block 32
 //   · payload
 //   · in Byzantine mode: certificate for the preceding bytes (`certificate.ts`) · their size 2, or `STRIPPED`
 //
 // Numbers are little-endian. A mask has one bit for each member, in whole bytes.
+
 import { type AuthorIndex, concatBytes, type Millis, type Round } from "@quorate/core";
+import { BLOCK_KIND } from "../frame-kinds.ts";
 import type { CommittedBlock, Ticket } from "../ports.ts";
 import { type Mask, makeMask } from "./mask.ts";
-
-/** First byte of a block's bytes. Other frames and records begin with other values. */
-export const BLOCK_KIND = 1;
 
 /** The block's history may lack earlier blocks of its author: after a lost disk, a withdrawal or an absence. */
 const RECOVERED = 1;
@@ -28,7 +27,7 @@ const ALL_FLAGS = RECOVERED | TICK | SIGNED | CHECKPOINT;
 export const STAMP_MAX: Millis = 2 ** 47;
 
 export const FIXED_BYTES = 34;
-const LATE_BYTES = 5;
+const WEAK_PARENT_BYTES = 5;
 export const DIGEST_BYTES = 32;
 const SIZE_BYTES = 2;
 /** Replaces the size of the signatures in a stripped block. See `stripped-blocks.ts`. */
@@ -49,9 +48,9 @@ export class Block implements CommittedBlock {
   readonly tick: boolean;
   readonly checkpoint: boolean;
   /** Authors whose block of the round before is a parent. */
-  readonly strong: Mask;
+  readonly strongParents: Mask;
   /** Authors whose block of this round the author had accepted, the author itself included. */
-  readonly same: Mask;
+  readonly sameRoundVotes: Mask;
   /** Undefined after the bytes were released; the log still has them at `position`. */
   bytes: Uint8Array | undefined;
   readonly size: number;
@@ -74,7 +73,7 @@ export class Block implements CommittedBlock {
   digest: Uint8Array = NO_DIGEST;
   /** The block has no signatures, because those of the author's next block also prove it. */
   readonly isStripped: boolean;
-  readonly #lateEnd: number;
+  readonly #weakParentsEnd: number;
   readonly #payloadAt: number;
   readonly #payloadEnd: number;
 
@@ -92,12 +91,12 @@ export class Block implements CommittedBlock {
     this.time = readWord(bytes, 16) + readWord(bytes, 20) * 2 ** 32;
     this.commands = readWord(bytes, 24);
     this.aheadMs = readWord(bytes, 28) + (bytes[32]! | (bytes[33]! << 8)) * 2 ** 32;
-    this.strong = readMask(bytes, FIXED_BYTES, members);
-    this.same = readMask(bytes, FIXED_BYTES + maskBytes, members);
+    this.strongParents = readMask(bytes, FIXED_BYTES, members);
+    this.sameRoundVotes = readMask(bytes, FIXED_BYTES + maskBytes, members);
     this.votes = makeMask(members);
-    this.#lateEnd = FIXED_BYTES + 2 * maskBytes + bytes[3]! * LATE_BYTES;
-    this.#payloadAt = this.#lateEnd + digestSize(bytes);
-    this.isStripped = this.#payloadAt > this.#lateEnd && sizeAtEnd(bytes) === STRIPPED;
+    this.#weakParentsEnd = FIXED_BYTES + 2 * maskBytes + bytes[3]! * WEAK_PARENT_BYTES;
+    this.#payloadAt = this.#weakParentsEnd + digestSize(bytes);
+    this.isStripped = this.#payloadAt > this.#weakParentsEnd && sizeAtEnd(bytes) === STRIPPED;
     this.#payloadEnd = bytes.length - signaturesSize(bytes);
   }
 
@@ -112,7 +111,7 @@ export class Block implements CommittedBlock {
 
   /** Byzantine mode: the digest of the author's previous block; zeros if there is none. */
   get previousDigest(): Uint8Array {
-    return this.bytes!.subarray(this.#lateEnd, this.#payloadAt);
+    return this.bytes!.subarray(this.#weakParentsEnd, this.#payloadAt);
   }
 
   /** The bytes that members sign. */
@@ -125,10 +124,10 @@ export class Block implements CommittedBlock {
   }
 
   /** Calls `visit` for each parent older than the round before, the author's own previous block included. */
-  forEachLate(members: number, visit: (round: Round, author: AuthorIndex) => void): void {
+  forEachWeakParent(members: number, visit: (round: Round, author: AuthorIndex) => void): void {
     if (this.previous > 0 && this.previous < this.round - 1) visit(this.previous, this.author);
     const bytes = this.bytes!;
-    for (let at = FIXED_BYTES + 2 * ((members + 7) >>> 3); at < this.#lateEnd; at += LATE_BYTES)
+    for (let at = FIXED_BYTES + 2 * ((members + 7) >>> 3); at < this.#weakParentsEnd; at += WEAK_PARENT_BYTES)
       visit(readWord(bytes, at + 1), bytes[at]!);
   }
 }
@@ -181,21 +180,21 @@ export interface BlockHeader {
   readonly aheadMs?: Millis;
   /** In Byzantine mode. */
   readonly previousDigest?: Uint8Array;
-  readonly strong: Mask;
-  readonly same: Mask;
-  readonly late: readonly Pick<Block, "author" | "round">[];
+  readonly strongParents: Mask;
+  readonly sameRoundVotes: Mask;
+  readonly weakParents: readonly Pick<Block, "author" | "round">[];
 }
 
 /** Largest size of a header, for the space before a payload. */
 export function headerBytesMax(members: number): number {
-  return FIXED_BYTES + 2 * ((members + 7) >>> 3) + members * LATE_BYTES + DIGEST_BYTES;
+  return FIXED_BYTES + 2 * ((members + 7) >>> 3) + members * WEAK_PARENT_BYTES + DIGEST_BYTES;
 }
 
 /** Writes a header so that it ends at `end`, where the payload begins. Returns where the header begins. */
 export function writeHeader(bytes: Uint8Array, end: number, header: BlockHeader, members: number): number {
   const maskBytes = (members + 7) >>> 3;
   const digestBytes = header.previousDigest?.length ?? 0;
-  const start = end - FIXED_BYTES - 2 * maskBytes - header.late.length * LATE_BYTES - digestBytes;
+  const start = end - FIXED_BYTES - 2 * maskBytes - header.weakParents.length * WEAK_PARENT_BYTES - digestBytes;
   bytes[start] = BLOCK_KIND;
   bytes[start + 1] =
     (header.recovered ? RECOVERED : 0) |
@@ -203,7 +202,7 @@ export function writeHeader(bytes: Uint8Array, end: number, header: BlockHeader,
     (header.previousDigest === undefined ? 0 : SIGNED) |
     (header.checkpoint === true ? CHECKPOINT : 0);
   bytes[start + 2] = header.author;
-  bytes[start + 3] = header.late.length;
+  bytes[start + 3] = header.weakParents.length;
   writeWord(bytes, start + 4, header.epoch);
   writeWord(bytes, start + 8, header.round);
   writeWord(bytes, start + 12, header.previous);
@@ -216,14 +215,14 @@ export function writeHeader(bytes: Uint8Array, end: number, header: BlockHeader,
   bytes[start + 33] = aheadMs / 2 ** 40;
   let at = start + FIXED_BYTES;
   for (let byte = 0; byte < maskBytes; byte++, at++) {
-    bytes[at] = header.strong[byte >>> 2]! >>> ((byte & 3) * 8);
-    bytes[at + maskBytes] = header.same[byte >>> 2]! >>> ((byte & 3) * 8);
+    bytes[at] = header.strongParents[byte >>> 2]! >>> ((byte & 3) * 8);
+    bytes[at + maskBytes] = header.sameRoundVotes[byte >>> 2]! >>> ((byte & 3) * 8);
   }
   at += maskBytes;
-  for (const { author, round } of header.late) {
+  for (const { author, round } of header.weakParents) {
     bytes[at] = author;
     writeWord(bytes, at + 1, round);
-    at += LATE_BYTES;
+    at += WEAK_PARENT_BYTES;
   }
   if (header.previousDigest !== undefined) bytes.set(header.previousDigest, at);
   return start;
@@ -232,9 +231,9 @@ export function writeHeader(bytes: Uint8Array, end: number, header: BlockHeader,
 /** Whether the bytes have a well-formed header of this epoch. The checks need no other block. */
 export function isBlock(bytes: Uint8Array, epoch: number, members: number): boolean {
   const maskBytes = (members + 7) >>> 3;
-  const lateEnd = FIXED_BYTES + 2 * maskBytes + (bytes[3] ?? 0) * LATE_BYTES;
+  const weakParentsEnd = FIXED_BYTES + 2 * maskBytes + (bytes[3] ?? 0) * WEAK_PARENT_BYTES;
   if (
-    bytes.length < lateEnd + digestSize(bytes) + signaturesSize(bytes) ||
+    bytes.length < weakParentsEnd + digestSize(bytes) + signaturesSize(bytes) ||
     bytes[0] !== BLOCK_KIND ||
     (bytes[1]! & ~ALL_FLAGS) !== 0 ||
     readWord(bytes, 4) !== epoch
@@ -251,9 +250,9 @@ export function isBlock(bytes: Uint8Array, epoch: number, members: number): bool
   const unused = members & 7 ? 0xff << (members & 7) : 0;
   if (((bytes[FIXED_BYTES + maskBytes - 1]! | bytes[FIXED_BYTES + 2 * maskBytes - 1]!) & unused & 0xff) !== 0)
     return false;
-  for (let at = FIXED_BYTES + 2 * maskBytes; at < lateEnd; at += LATE_BYTES) {
-    const late = readWord(bytes, at + 1);
-    if (bytes[at]! >= members || late < 1 || late >= round - 1) return false;
+  for (let at = FIXED_BYTES + 2 * maskBytes; at < weakParentsEnd; at += WEAK_PARENT_BYTES) {
+    const weakRound = readWord(bytes, at + 1);
+    if (bytes[at]! >= members || weakRound < 1 || weakRound >= round - 1) return false;
   }
   return true;
 }

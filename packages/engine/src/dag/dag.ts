@@ -7,24 +7,24 @@ export const UNDECIDED = 0;
 export const COMMIT = 1;
 export const SKIP = 2;
 
-/** The blocks and verdicts of one round. */
+/** The blocks and decisions of one round. */
 export class RoundState {
   readonly round: Round;
   /** By author. */
   readonly blocks: (Block | undefined)[];
   /** Stake of the authors that have a block here. */
   stake = 0;
-  /** Final verdicts of the slots, by author. */
-  readonly verdicts: Uint8Array;
+  /** Final decisions of the slots, by author. */
+  readonly decisions: Uint8Array;
   /**
-   * The block of the first slot from this round on that is not skipped, if that slot is committed. Set by `Verdicts`.
+   * The block of the first slot from this round on that is not skipped, if that slot is committed. Set by `Decider`.
    */
   anchor: Block | undefined;
 
   constructor(round: Round, members: number) {
     this.round = round;
     this.blocks = new Array<Block | undefined>(members).fill(undefined);
-    this.verdicts = new Uint8Array(members);
+    this.decisions = new Uint8Array(members);
   }
 }
 
@@ -86,7 +86,7 @@ export class Dag {
   /** Adds a block and counts its votes. */
   add(block: Block, parents: readonly Block[]): void {
     const { author, round } = block;
-    const state = this.#open(round);
+    const state = this.#stateOf(round);
     invariant(state.blocks[author] === undefined, () => `member ${author} has two blocks in round ${round}`);
     block.parents = parents;
     state.blocks[author] = block;
@@ -100,8 +100,8 @@ export class Dag {
     for (let other = 0; other < this.members; other++) {
       const peer = state.blocks[other];
       if (peer === undefined) continue;
-      if (hasMember(block.same, other)) this.#vote(author, peer);
-      if (hasMember(peer.same, author)) this.#vote(other, block);
+      if (hasMember(block.sameRoundVotes, other)) this.#vote(author, peer);
+      if (hasMember(peer.sameRoundVotes, author)) this.#vote(other, block);
     }
   }
 
@@ -111,12 +111,12 @@ export class Dag {
   search(from: readonly Block[], lowest: Round): void {
     const search = ++this.#searches;
     for (const block of from) block.reached = search;
-    const open = [...from];
-    for (let block = open.pop(); block !== undefined; block = open.pop()) {
+    const stack = [...from];
+    for (let block = stack.pop(); block !== undefined; block = stack.pop()) {
       for (const parent of block.parents) {
         if (parent.reached === search || parent.round < lowest) continue;
         parent.reached = search;
-        open.push(parent);
+        stack.push(parent);
       }
     }
   }
@@ -176,7 +176,7 @@ export class Dag {
     if (addMember(block.votes, voter)) block.voteStake += this.#stakes[voter]!;
   }
 
-  #open(round: Round): RoundState {
+  #stateOf(round: Round): RoundState {
     const known = this.at(round);
     if (known !== undefined) return known;
     while (this.#ring[round & (this.#ring.length - 1)] !== undefined) this.#grow();

@@ -1,9 +1,9 @@
 // Checks a block from another member completely, before any part of it is stored. Only the checks that need other blocks or
-// cryptography come later: in `Intake`, `Signer` and `Certifier`.
+// cryptography come later: in `BlockManager`, `Signer` and `Certifier`.
 import type { Committee } from "@quorate/core";
-import { type CertificateForm, decodeSignatures } from "../byzantine/certificate.ts";
 import type { Rules } from "../options.ts";
 import { Block, isBlock, isProposal, isSigned, STAMP_MAX } from "./block.ts";
+import { type CertificateForm, decodeSignatures } from "./certificate.ts";
 import { hasMember } from "./mask.ts";
 import { isPayload } from "./payload.ts";
 import { STRIPPED_PAYLOAD_BYTES_MAX } from "./stripped-blocks.ts";
@@ -26,14 +26,14 @@ export function decodeBlock(
   return hasCertificate && decodeSignatures(block.signatures, form) === undefined ? undefined : block;
 }
 
-/** Whether the block has at most one parent of each member, and the late parents in the order of their authors. */
+/** Whether the block has at most one parent of each member, and the weak parents in the order of their authors. */
 function hasOrderedParents(block: Block, members: number): boolean {
   let last = -1;
   let isOrdered = true;
-  block.forEachLate(members, (round, author) => {
+  block.forEachWeakParent(members, (round, author) => {
     if (author === block.author) isOrdered &&= round === block.previous;
     else {
-      isOrdered &&= author > last && !hasMember(block.strong, author);
+      isOrdered &&= author > last && !hasMember(block.strongParents, author);
       last = author;
     }
   });

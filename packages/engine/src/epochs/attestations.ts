@@ -14,15 +14,16 @@ import {
   Writer,
 } from "@quorate/core";
 import { BudgetQueue, TimeBudget } from "../budget.ts";
+import { ATTEST, ATTESTATION } from "../frame-kinds.ts";
 import type { Loop } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
-import type { Ends } from "./ends.ts";
-import { ATTEST, ATTESTATION, type Claim, type Frame, type FrameOf, type Question, writeClaim } from "./frames.ts";
+import type { EpochChain } from "./epoch-chain.ts";
+import { type Claim, type Frame, type FrameOf, type Question, writeClaim } from "./frames.ts";
 
 const DOMAIN = encodeUtf8("quorate attestation 1\0");
 /** Requests of one member that wait. An older one makes room. */
 const REQUESTS_MAX = 16;
-/** A request for a commit that is not applied yet waits so long. */
+/** A request for a commit that is not applied yet waits this long. */
 export const ATTEST_MS_MAX: Millis = 1000;
 /** Shortest time between two attestations for one member. */
 export const ATTEST_EVERY_MS: Millis = 2;
@@ -32,8 +33,8 @@ export const ATTEST_BURST_MS: Millis = 20;
 const ATTEST_SHARE = 1 / 4;
 
 /**
- * `epoch` is that of the claim's last commit. A member that has missed an End may have a false state, and names an earlier epoch.
- * So its signature does not count for a replica that has the End.
+ * `epoch` is that of the claim's last commit. A member that has missed an epoch certificate may have a false state, and names an earlier epoch.
+ * So its signature does not count for a replica that has the epoch certificate.
  */
 export function statementOf(keys: Keys, epoch: number, claim: Claim): Uint8Array {
   const writer = new Writer(128);
@@ -43,18 +44,18 @@ export function statementOf(keys: Keys, epoch: number, claim: Claim): Uint8Array
 }
 
 /** Whether these signatures prove a claim, if they are valid. */
-export function suffices({ epoch }: Ends, signatures: Signatures): boolean {
+export function suffices({ epoch }: EpochChain, signatures: Signatures): boolean {
   return signedStake(epoch, signatures) > epoch.fault.byzantine;
 }
 
-export function isProven(ends: Ends, keys: Keys, claim: Claim, signatures: Signatures): boolean {
-  const { epoch } = ends;
-  const statement = statementOf(keys, ends.epochOf(claim.last), claim);
+export function isProven(epochs: EpochChain, keys: Keys, claim: Claim, signatures: Signatures): boolean {
+  const { epoch } = epochs;
+  const statement = statementOf(keys, epochs.epochOf(claim.last), claim);
   return isSigned(epoch, epoch.fault.byzantine + 1, statement, signatures, keys.verify);
 }
 
 export interface CollectorPorts {
-  readonly ends: Ends;
+  readonly epochs: EpochChain;
   readonly keys: Keys;
   /** The own signature; undefined if this replica may not vouch for its state. */
   sign(statement: Uint8Array): Uint8Array | undefined;
@@ -75,22 +76,22 @@ export class Collection {
     this.question = question;
     this.#statement = statement;
     const own = ports.sign(statement);
-    if (own !== undefined) this.signatures.set(ports.ends.self!.number, own);
+    if (own !== undefined) this.signatures.set(ports.epochs.self!.number, own);
   }
 
   /** Asks the members whose signature is missing. */
   ask(): void {
-    const { ends, send } = this.#ports;
+    const { epochs, send } = this.#ports;
     this.#answered.clear();
-    for (const { number } of ends.epoch.members)
+    for (const { number } of epochs.epoch.members)
       if (!this.signatures.has(number)) send(number, { kind: ATTEST, ...this.question });
   }
 
   take(from: MemberNumber, { first, last, signature, topic }: FrameOf<typeof ATTESTATION>): void {
     const { question } = this;
-    const { ends, keys } = this.#ports;
+    const { epochs, keys } = this.#ports;
     if (question.topic !== topic || question.first !== first || question.last !== last) return;
-    const signer = this.#answered.has(from) ? undefined : ends.epoch.members.find(({ number }) => number === from);
+    const signer = this.#answered.has(from) ? undefined : epochs.epoch.members.find(({ number }) => number === from);
     this.#answered.add(from);
     if (signer !== undefined && keys.verify(signer.publicKey, this.#statement, signature))
       this.signatures.set(from, signature);

@@ -1,7 +1,8 @@
 // The clock of these tests advances only by the work of the replica and by its rests.
 import { expect, it } from "vitest";
+import { ATTEST, FOLLOW, OFFER } from "../frame-kinds.ts";
 import { Attester } from "./attestations.ts";
-import { ATTEST, type Claim, FOLLOW, type Frame, OFFER } from "./frames.ts";
+import { type Claim, type Frame } from "./frames.ts";
 import { Source } from "./source.ts";
 
 const RUN_MS = 4000;
@@ -27,7 +28,7 @@ function follow({ hostile = HOSTILE, byzantine = 0, honestIndex = NEWEST, isForg
   };
   const members = [0, 1].map((number) => ({ number, stake: 1 }));
   const source = new Source({
-    ends: { epoch: { members, fault: { byzantine } }, self: members[0], epochOf: () => 0 },
+    epochs: { epoch: { members, fault: { byzantine } }, self: members[0], epochOf: () => 0 },
     history,
     keys: { hash: () => BYTE },
     loop: { now: () => now },

@@ -1,13 +1,14 @@
 // The ports of one epoch's runtime. They turn author indexes into member numbers, and rounds into those of the shared log.
+
 import type { Epoch, EpochMember, Millis, Round } from "@quorate/core";
 import type { EngineCommit } from "../order/commit.ts";
-import type { Crypto, Links, Log, LogRecord, Loop, StateMachine, Ticket } from "../ports.ts";
+import type { BlockLog, Crypto, Links, LogRecord, Loop, StateMachine, Ticket } from "../ports.ts";
+import { FOREIGN_RECORD } from "../record-kinds.ts";
 import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
 import type { EpochCommit, EpochPoint, History } from "./history.ts";
 
 const EPOCH_ROUNDS = 2 ** 31;
-/** Replaces a record of another epoch. No kind of record begins with 0. */
-const FOREIGN = Uint8Array.of(0);
+const FOREIGN = Uint8Array.of(FOREIGN_RECORD);
 
 /** The records of the epoch's runtime. */
 export function recordsOf({ epoch }: Epoch, records: readonly LogRecord[]): readonly LogRecord[] {
@@ -39,18 +40,18 @@ export function loopOf(loop: Loop, wakeAt: Loop["wakeAt"]): Loop {
   };
 }
 
-export function logOf({ epoch }: Epoch, log: Log, appended: (bytes: number) => void): Log {
+export function blockLogOf({ epoch }: Epoch, blockLog: BlockLog, appended: (bytes: number) => void): BlockLog {
   const base: Round = epoch * EPOCH_ROUNDS;
   const own = (record: LogRecord): LogRecord => (record.round > base ? record : { ...record, bytes: FOREIGN });
   return {
     append(round, bytes) {
       appended(bytes.length);
-      return log.append(base + round, bytes);
+      return blockLog.append(base + round, bytes);
     },
-    sync: (done) => log.sync(done),
-    find: (above) => log.find(base + above),
-    read: (position, bytesMax, done) => log.read(position, bytesMax, (records) => done(records.map(own))),
-    forget: (round) => log.forget(base + round),
+    sync: (done) => blockLog.sync(done),
+    find: (above) => blockLog.find(base + above),
+    read: (position, bytesMax, done) => blockLog.read(position, bytesMax, (records) => done(records.map(own))),
+    forget: (round) => blockLog.forget(base + round),
   };
 }
 

@@ -5,15 +5,16 @@
 //
 // The follower applies nothing before an honest member has attested it. If no source has the next commit, it needs a snapshot.
 import { type CommitIndex, concatBytes, type Digest, type MemberNumber, type Millis } from "@quorate/core";
-import type { MarkListener } from "../marks.ts";
-import type { Batch } from "../observers/relay.ts";
+import { FOLLOW, NO_OFFER, OFFER, type PIECE } from "../frame-kinds.ts";
 import type { Loop, Ticket } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
+import type { Tracer } from "../trace-events.ts";
 import { isProven } from "./attestations.ts";
-import { type Ends, stakeOf } from "./ends.ts";
-import { type Attested, type Claim, FOLLOW, type Frame, type FrameOf, NO_OFFER, OFFER, type PIECE } from "./frames.ts";
+import { type EpochChain, stakeOf } from "./epoch-chain.ts";
+import { type Attested, type Claim, type Frame, type FrameOf } from "./frames.ts";
 import type { Handover } from "./handover.ts";
 import { decodeCommits, type EpochCommit, type EpochPoint, type History, pointOf } from "./history.ts";
+import type { Batch } from "./relay.ts";
 import { HOLD_MS } from "./source.ts";
 
 const SILENCE_MS = 5000;
@@ -28,7 +29,7 @@ const BLOCK_BYTES = 256;
 /** The shortest time for one lap through sources that have nothing. It doubles up to its limit. */
 const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 500;
-/** A turn applies commits for at most this time. */
+/** An iteration applies commits for at most this time. */
 const APPLY_MS_MAX = 20;
 
 type Answer = FrameOf<typeof OFFER | typeof NO_OFFER | typeof PIECE>;
@@ -64,12 +65,12 @@ const sizeOf = ({ blocks }: EpochCommit): number =>
   blocks.reduce((sum, { payload }) => sum + BLOCK_BYTES + payload.length, 0);
 
 interface FollowerPorts<T extends Ticket> {
-  readonly ends: Ends;
+  readonly epochs: EpochChain;
   readonly history: History<T>;
   readonly handover: Handover<T>;
   readonly keys: Keys;
   readonly loop: Loop;
-  readonly mark: MarkListener;
+  readonly trace: Tracer;
   /** The peers that can be sources now, in ascending order. */
   sources(): readonly MemberNumber[];
   /** The key of a removed member may be stolen. So that member is a source only while the epoch cannot begin without it. */
@@ -126,7 +127,7 @@ export class Follower<T extends Ticket> {
    */
   get needsState(): boolean {
     if (this.index === 0) return true;
-    const { epoch } = this.#ports.ends;
+    const { epoch } = this.#ports.epochs;
     if (epoch.fault.byzantine > 0 && stakeOf(epoch, [...this.#lacking]) > epoch.fault.byzantine) return true;
     if (this.#lacking.size === 0) return false;
     const sources = this.#ports.sources();
@@ -218,7 +219,7 @@ export class Follower<T extends Ticket> {
       this.#isNewest = !answer.isGone;
       this.#failed(now);
     } else if (!(answer.kind === OFFER ? this.#accept(transfer, answer) : this.#take(transfer, answer, now))) {
-      this.#ports.mark("follower-refused", { member: from });
+      this.#ports.trace("follower-refused", { member: from });
       this.#ports.misbehaved(from);
       this.#failed(now);
     }
@@ -226,7 +227,7 @@ export class Follower<T extends Ticket> {
 
   /** Whether an honest member has attested the claim. */
   isProven({ claim, signatures }: Attested): boolean {
-    return isProven(this.#ports.ends, this.#ports.keys, claim, signatures);
+    return isProven(this.#ports.epochs, this.#ports.keys, claim, signatures);
   }
 
   /** Whether commits with this hash are those of the claim. */
@@ -243,13 +244,13 @@ export class Follower<T extends Ticket> {
     this.#source = source ?? this.#source;
     this.#turnEndsAt = now + TURN_MS;
     this.#ports.handover.abandon();
-    this.#ports.mark("follower-snapshot-restored", { commit: claim.last });
+    this.#ports.trace("follower-snapshot-restored", { commit: claim.last });
   }
 
   #deadlineOf({ askedAt, bytes, confirmed, dueAt, heardAt, offered, received }: Transfer): Millis {
     if (confirmed < received) return Number.POSITIVE_INFINITY;
     if (offered === undefined && this.#isNewest) return askedAt + HELD_MS_MAX;
-    if (this.#ports.ends.epoch.fault.byzantine === 0) return heardAt + SILENCE_MS;
+    if (this.#ports.epochs.epoch.fault.byzantine === 0) return heardAt + SILENCE_MS;
     // Commits must arrive at 100 bytes in a millisecond.
     return Math.min(heardAt + SILENCE_MS, dueAt + bytes / 100);
   }
@@ -296,7 +297,7 @@ export class Follower<T extends Ticket> {
     };
     if (transfer.offered !== undefined || !all.every(fits) || !all.every((each) => this.isProven(each))) return false;
     const missingBytes = all.reduce((sum, { claim }) => sum + claim.bytes, 0);
-    transfer.offered = { offer, epoch: this.#ports.ends.epoch.epoch, pieces: [], missingBytes };
+    transfer.offered = { offer, epoch: this.#ports.epochs.epoch.epoch, pieces: [], missingBytes };
     return true;
   }
 
@@ -313,7 +314,7 @@ export class Follower<T extends Ticket> {
       if (offer.isNewest) this.#queuedCurrentAt = sentAt(transfer, now) - offer.ageMs;
       this.#succeeded(offer.isNewest);
       // A Byzantine source may ignore the window, or supply commits slowly without end.
-      const isTurnOver = this.#ports.ends.epoch.fault.byzantine > 0 && now >= this.#turnEndsAt + SILENCE_MS;
+      const isTurnOver = this.#ports.epochs.epoch.fault.byzantine > 0 && now >= this.#turnEndsAt + SILENCE_MS;
       if (offer.isLast || offer.isNewest || isTurnOver || this.#queuedBytes > 4 * QUEUED_BYTES_MAX)
         this.#transfer = undefined;
     }

@@ -1,4 +1,5 @@
 // Frames between supervisors. They belong to no epoch. The first byte tells the kind; the runtime uses lower numbers.
+
 import {
   type CommitIndex,
   type Digest,
@@ -10,34 +11,38 @@ import {
   Writer,
   writeSignatures,
 } from "@quorate/core";
+import {
+  ATTEST,
+  ATTESTATION,
+  CHOICE,
+  CHUNK_REQUEST,
+  CHUNKS,
+  CONFIRM,
+  EPOCH_CERTIFICATE,
+  EPOCH_SIGNATURE,
+  FOLLOW,
+  FORWARD,
+  FORWARDED,
+  NO_OFFER,
+  NO_TARGET,
+  OFFER,
+  PAGE,
+  PAGE_REQUEST,
+  PIECE,
+  POSITION,
+  PROGRESS,
+  READY,
+  RELEASE,
+  TARGET,
+  TARGET_REQUEST,
+} from "../frame-kinds.ts";
 import type { TransferStatus } from "../supervisor-interface.ts";
-import type { Place } from "../transfer/snapshot-reader.ts";
 
-export const POSITION = 16;
-export const END_CERTIFICATE = 17;
-export const END_SIGNATURE = 18;
-export const FOLLOW = 19;
-export const OFFER = 20;
-export const NO_OFFER = 21;
-export const PIECE = 22;
-export const ATTEST = 23;
-export const ATTESTATION = 24;
-export const READY = 25;
-export const FORWARD = 26;
-export const FORWARDED = 27;
-export const CONFIRM = 28;
-export const TARGET_REQUEST = 29;
-export const TARGET = 30;
-export const NO_TARGET = 31;
-export const PAGE_REQUEST = 32;
-export const PAGE = 33;
-export const CHUNK_REQUEST = 34;
-export const CHUNKS = 35;
-export const RELEASE = 36;
-export const PROGRESS = 37;
-export const CHOICE = 38;
-
-export const isSupervisorFrame = (frame: Uint8Array): boolean => frame[0]! >= POSITION;
+/** A position in a snapshot: the byte `skip` of the first entry whose key is not below `key`. */
+export interface Place {
+  readonly key: Uint8Array;
+  readonly skip: number;
+}
 
 /** The newest epoch that a replica knows, and whether it runs that epoch. */
 export interface Position {
@@ -86,11 +91,11 @@ const OUTCOMES = ["done", "more", "refused", "overloaded", "unknown"] as const;
 export type Frame =
   /** Sent on both channels. Later frames of a runtime on that channel belong to this epoch. */
   | ({ readonly kind: typeof POSITION } & Position)
-  | { readonly kind: typeof END_CERTIFICATE; readonly end: Uint8Array }
-  | { readonly kind: typeof END_SIGNATURE; readonly epoch: number; readonly signature: Uint8Array }
+  | { readonly kind: typeof EPOCH_CERTIFICATE; readonly certificate: Uint8Array }
+  | { readonly kind: typeof EPOCH_SIGNATURE; readonly epoch: number; readonly signature: Uint8Array }
   /**
    * Piece 0 begins the stream `id`, and asks for the commits after `index`, up to `until` if that is not 0. Another number confirms
-   * that so many pieces have arrived.
+   * that this many pieces have arrived.
    */
   | {
       readonly kind: typeof FOLLOW;
@@ -151,7 +156,7 @@ export type Frame =
       /** The receiver prefers the state that the source has pinned for it before. */
       readonly resumes: boolean;
     }
-  /** The signature is empty if the last End proves the state. `isHeld`: the state was pinned for an earlier request. */
+  /** The signature is empty if the last epoch certificate proves the state. `isHeld`: the state was pinned for an earlier request. */
   | {
       readonly kind: typeof TARGET;
       readonly id: number;
@@ -185,7 +190,7 @@ export interface LastCommit {
 
 export type FrameOf<Kind> = Extract<Frame, { readonly kind: Kind }>;
 
-const END_BYTES_MAX = 256 * 1024;
+const CERTIFICATE_BYTES_MAX = 256 * 1024;
 const POINT_BYTES_MAX = 1024 * 1024;
 const PIECE_BYTES_MAX = 2 * 1024 * 1024;
 const DIGEST_BYTES_MAX = 64;
@@ -213,10 +218,10 @@ export function encodeFrame(frame: Frame): Uint8Array {
       writer.varint(frame.epoch);
       writer.flag(frame.isRunning);
       break;
-    case END_CERTIFICATE:
-      writer.sized(frame.end);
+    case EPOCH_CERTIFICATE:
+      writer.sized(frame.certificate);
       break;
-    case END_SIGNATURE:
+    case EPOCH_SIGNATURE:
       writer.varint(frame.epoch);
       writer.raw(frame.signature);
       break;
@@ -356,9 +361,9 @@ function readFrame(reader: Reader): Frame | undefined {
   switch (kind) {
     case POSITION:
       return { kind, epoch: number(), isRunning: reader.flag() };
-    case END_CERTIFICATE:
-      return { kind, end: reader.sized(END_BYTES_MAX) };
-    case END_SIGNATURE:
+    case EPOCH_CERTIFICATE:
+      return { kind, certificate: reader.sized(CERTIFICATE_BYTES_MAX) };
+    case EPOCH_SIGNATURE:
       return { kind, epoch: number(), signature: signature() };
     case FOLLOW:
       return {

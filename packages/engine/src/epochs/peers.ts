@@ -3,26 +3,15 @@
 // Frames of a runtime carry no epoch. So each side states its position on both channels before it sends any, and a frame counts
 // only if the last position on its channel is the epoch that runs here. A new link begins at the position "epoch 0 runs".
 import type { CommitIndex, EpochMember, MemberNumber, Membership, Observer } from "@quorate/core";
+import { CHUNKS, EPOCH_CERTIFICATE, EPOCH_SIGNATURE, NO_OFFER, OFFER, PAGE, PIECE, POSITION } from "../frame-kinds.ts";
 import type { Channel, Links } from "../ports.ts";
 import type { Peer } from "../supervisor-interface.ts";
-import type { Ends } from "./ends.ts";
-import {
-  CHUNKS,
-  END_CERTIFICATE,
-  END_SIGNATURE,
-  encodeFrame,
-  type Frame,
-  NO_OFFER,
-  OFFER,
-  PAGE,
-  PIECE,
-  POSITION,
-  type Position,
-} from "./frames.ts";
+import type { EpochChain } from "./epoch-chain.ts";
+import { encodeFrame, type Frame, type Position } from "./frames.ts";
 
 export const FIRST_POSITION: Position = { epoch: 0, isRunning: true };
 /** The peer's next position asks for more. */
-const ENDS_AT_ONCE = 64;
+const CERTIFICATES_AT_ONCE = 64;
 /** Large frames, and those that must not overtake them. */
 const BULK: ReadonlySet<number> = new Set([OFFER, NO_OFFER, PIECE, PAGE, CHUNKS]);
 
@@ -37,7 +26,7 @@ export class Link {
   isInEpoch = false;
   /** What this replica has stated and sent: its position, the certificates below an epoch, and its signature of an epoch's end. */
   stated: Position | undefined = FIRST_POSITION;
-  endsSent = 0;
+  certificatesSent = 0;
   signatureSent = -1;
   /** The epoch whose end the peer has signed. */
   signatureReceived = -1;
@@ -53,7 +42,7 @@ export class Link {
 }
 
 export class Peers {
-  readonly #ends: Ends;
+  readonly #epochs: EpochChain;
   readonly #links: Links;
   readonly linked: Map<MemberNumber, Link> = new Map();
   /** By number, without this replica. */
@@ -61,14 +50,14 @@ export class Peers {
   /** Observers that are not removed may follow this replica. */
   hasObservers = false;
 
-  constructor(ends: Ends, links: Links) {
-    this.#ends = ends;
+  constructor(epochs: EpochChain, links: Links) {
+    this.#epochs = epochs;
     this.#links = links;
   }
 
   /** `membership` is that of the state, which may be older or newer than the newest certificate. */
   update(membership: Membership, self: EpochMember | undefined): void {
-    const { epoch, numbers, previous } = this.#ends;
+    const { epoch, numbers, previous } = this.#epochs;
     const known = new Map<MemberNumber, Peer>();
     // A learner is a member in the state before a certificate confirms that.
     for (const member of [...membership.members, ...membership.learners])
@@ -101,10 +90,10 @@ export class Peers {
 
   /** Whether a peer follows the log, or is about to. An observer counts also without a link, because it will return. */
   get hasFollower(): boolean {
-    if (this.hasObservers && this.#ends.self !== undefined) return true;
+    if (this.hasObservers && this.#epochs.self !== undefined) return true;
     for (const [member, link] of this.linked) {
       const role = this.roleOf(member);
-      if (role === "learner" || (role === "member" && !link.runs(this.#ends.epoch.epoch))) return true;
+      if (role === "learner" || (role === "member" && !link.runs(this.#epochs.epoch.epoch))) return true;
     }
     return false;
   }
@@ -122,7 +111,7 @@ export class Peers {
 
   /** Whether an honest member is linked and runs the newest epoch, and so has the last state of the epoch before. */
   get hasHonestRunner(): boolean {
-    const { epoch, fault, members } = this.#ends.epoch;
+    const { epoch, fault, members } = this.#epochs.epoch;
     const running = members.filter(({ number }) => this.linked.get(number)?.runs(epoch));
     return running.reduce((sum, { stake }) => sum + stake, 0) > fault.byzantine;
   }
@@ -130,13 +119,14 @@ export class Peers {
   /** Whether the peer is a member of the newest epoch or of the one before. */
   hadSeat(member: MemberNumber): boolean {
     return (
-      this.roleOf(member) === "member" || this.#ends.previous?.members.some(({ number }) => number === member) === true
+      this.roleOf(member) === "member" ||
+      this.#epochs.previous?.members.some(({ number }) => number === member) === true
     );
   }
 
   /** The linked peers that know the newest epoch and can supply the commits after `index`, in ascending order. */
   sourcesAfter(index: CommitIndex): readonly MemberNumber[] {
-    const { epoch, start } = this.#ends.epoch;
+    const { epoch, start } = this.#epochs.epoch;
     const isSource = ([member, { isIgnored, position }]: readonly [MemberNumber, Link]): boolean =>
       (index < start ? this.hadSeat(member) : this.roleOf(member) === "member") &&
       !isIgnored &&
@@ -153,12 +143,12 @@ export class Peers {
 
   /** Sends the certificates, the position and the signature that the peer lacks. */
   inform(member: MemberNumber, link: Link, isRunning: boolean): void {
-    const { epoch: current, ownSignature } = this.#ends;
+    const { epoch: current, ownSignature } = this.#epochs;
     const { epoch } = current;
-    if (link.hasSpoken && link.position.epoch >= link.endsSent) {
-      const ends = this.#ends.from(link.position.epoch, ENDS_AT_ONCE);
-      for (const end of ends) this.send(member, { kind: END_CERTIFICATE, end });
-      if (ends.length > 0) link.endsSent = link.position.epoch + ends.length;
+    if (link.hasSpoken && link.position.epoch >= link.certificatesSent) {
+      const certificates = this.#epochs.from(link.position.epoch, CERTIFICATES_AT_ONCE);
+      for (const certificate of certificates) this.send(member, { kind: EPOCH_CERTIFICATE, certificate });
+      if (certificates.length > 0) link.certificatesSent = link.position.epoch + certificates.length;
     }
     if (link.stated?.epoch !== epoch || link.stated.isRunning !== isRunning) {
       link.stated = { epoch, isRunning };
@@ -169,7 +159,7 @@ export class Peers {
     const isCosigner = link.position.epoch === epoch && this.roleOf(member) === "member";
     if (ownSignature !== undefined && isCosigner && link.signatureSent !== epoch) {
       link.signatureSent = epoch;
-      this.send(member, { kind: END_SIGNATURE, epoch, signature: ownSignature });
+      this.send(member, { kind: EPOCH_SIGNATURE, epoch, signature: ownSignature });
     }
   }
 }

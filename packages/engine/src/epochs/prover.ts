@@ -11,8 +11,9 @@ import {
   RECEIPT_LINKS_MAX,
   signedStake,
 } from "@quorate/core";
+import type { ATTESTATION } from "../frame-kinds.ts";
 import { Collection, type CollectorPorts } from "./attestations.ts";
-import type { ATTESTATION, FrameOf } from "./frames.ts";
+import type { FrameOf } from "./frames.ts";
 
 const REQUESTS_MAX = 4096;
 const REQUEST_MS_MAX: Millis = 2500;
@@ -45,9 +46,9 @@ export class Prover {
 
   /** What a member of the newest epoch signs; undefined if the state does not keep that entry. */
   statement(length: number): Uint8Array | undefined {
-    const { chain, cluster, ends } = this.#ports;
+    const { chain, cluster, epochs } = this.#ports;
     const link = chain().link(length);
-    return link && headStatement(cluster, ends.epoch.epoch, length, link.head);
+    return link && headStatement(cluster, epochs.epoch.epoch, length, link.head);
   }
 
   request(request: Omit<Request, "until">, now: Millis): void {
@@ -64,7 +65,7 @@ export class Prover {
   }
 
   run(now: Millis): void {
-    const { epoch } = this.#ports.ends.epoch;
+    const { epoch } = this.#ports.epochs.epoch;
     if (this.#pending?.epoch !== epoch) this.#pending = undefined;
     if (this.#certified?.epoch !== epoch) this.#certified = undefined;
     do this.#requests = this.#requests.filter((request) => !this.#answer(request, now));
@@ -74,7 +75,7 @@ export class Prover {
 
   /** Returns whether the request is finished. */
   #answer({ answer, entry, fromEpoch, until }: Request, now: Millis): boolean {
-    const { ends } = this.#ports;
+    const { epochs } = this.#ports;
     const chain = this.#ports.chain();
     const link = chain.link(entry);
     if (link === undefined || now >= until) {
@@ -84,13 +85,13 @@ export class Prover {
     if (this.#certified === undefined || !covers(this.#certified.length, entry)) return false;
     const { epoch, length, signatures } = this.#certified;
     const leaves = Array.from({ length: length - entry }, (_, at) => chain.link(entry + 1 + at)!.leaf);
-    answer({ previous: link.previous, leaves, epoch, signatures, ends: ends.from(fromEpoch) });
+    answer({ previous: link.previous, leaves, epoch, signatures, ends: epochs.from(fromEpoch) });
     return true;
   }
 
   /** Works for the oldest request. Returns whether there is a new certificate. */
   #collect(now: Millis): boolean {
-    const { chain, ends } = this.#ports;
+    const { chain, epochs } = this.#ports;
     const [oldest] = this.#requests;
     if (oldest === undefined || !covers(this.#pending?.collection.question.last ?? 0, oldest.entry))
       this.#pending = undefined;
@@ -98,10 +99,10 @@ export class Prover {
     if (this.#pending === undefined) {
       const last = Math.min(chain().length, oldest.entry + RECEIPT_LINKS_MAX);
       const collection = new Collection(this.#ports, { topic: "chain", first: 0, last }, this.statement(last)!);
-      this.#pending = { epoch: ends.epoch.epoch, collection, askAt: now };
+      this.#pending = { epoch: epochs.epoch.epoch, collection, askAt: now };
     }
     const { askAt, collection, epoch } = this.#pending;
-    if (signedStake(ends.epoch, collection.signatures) >= this.stakeNeeded) {
+    if (signedStake(epochs.epoch, collection.signatures) >= this.stakeNeeded) {
       this.#certified = { epoch, length: collection.question.last, signatures: collection.signatures };
       this.#pending = undefined;
       return true;
@@ -114,7 +115,7 @@ export class Prover {
 
   /** Also in crash mode, so that a client need not trust any single replica. */
   get stakeNeeded(): number {
-    return this.#ports.ends.committee.thresholds.quorum;
+    return this.#ports.epochs.committee.thresholds.quorum;
   }
 }
 

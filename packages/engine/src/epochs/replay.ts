@@ -2,11 +2,18 @@
 //
 // A replica syncs its log for its own blocks, but not for the votes that decide them. So after a crash, the last blocks can be
 // undecided in the log although their commands were acknowledged. The replay applies them too.
-import { type CommitIndex, createCommittee, decodeEnd, type End, type Epoch, invariant } from "@quorate/core";
+import {
+  type CommitIndex,
+  createCommittee,
+  decodeEpochCertificate,
+  type Epoch,
+  type EpochCertificate,
+  invariant,
+} from "@quorate/core";
 import { DEFAULT_TUNING, type Rules } from "../options.ts";
 import { decodeCheckpoint } from "../order/checkpoints.ts";
 import type { EngineCommit } from "../order/commit.ts";
-import type { Crypto, Links, Log, LogRecord, Loop, StateMachine } from "../ports.ts";
+import type { BlockLog, Crypto, Links, LogRecord, Loop, StateMachine } from "../ports.ts";
 import { EngineRuntime } from "../runtime.ts";
 import type { SupervisedMachine, SupervisorStart } from "../supervisor-interface.ts";
 import { commitOf, recordsAfter, recordsOf } from "./epoch-ports.ts";
@@ -33,17 +40,18 @@ const unused = (): never => {
   throw new TypeError("a replay has no other members");
 };
 const NO_LOOP: Loop = { now: () => 0, wall: () => 0, defer: nothing, wakeAt: nothing };
-const NO_LOG: Log = { append: () => 0, sync: (done) => done(), find: unused, read: unused, forget: nothing };
+const NO_LOG: BlockLog = { append: () => 0, sync: (done) => done(), find: unused, read: unused, forget: nothing };
 const NO_LINKS: Links = { send: nothing, flush: nothing };
 
 export function replayLog(options: ReplayOptions): Replayed {
   const { first, machine } = options;
   const records = [...options.records];
-  const ends = options.ends.map((end) => decodeEnd(end)!);
+  const certificates = options.certificates.map((certificate) => decodeEpochCertificate(certificate)!);
   let [epoch, undecided]: [Epoch, readonly EngineCommit[]] = [machine.membership, []];
-  for (const end of [undefined, ...ends]) {
-    const next = end?.next ?? first;
-    if (next.epoch === machine.membership.epoch) [epoch, undecided] = [next, replayEpoch(options, records, next, end)];
+  for (const certificate of [undefined, ...certificates]) {
+    const next = certificate?.next ?? first;
+    if (next.epoch === machine.membership.epoch)
+      [epoch, undecided] = [next, replayEpoch(options, records, next, certificate)];
   }
   const decided = machine.index;
   for (const commit of undecided) applyWhole(machine, epoch, commit);
@@ -61,7 +69,7 @@ function replayEpoch(
   { hash, machine, rules }: ReplayOptions,
   records: readonly LogRecord[],
   epoch: Epoch,
-  before: End | undefined,
+  before: EpochCertificate | undefined,
 ): readonly EngineCommit[] {
   const port: StateMachine = {
     get index() {
@@ -78,7 +86,7 @@ function replayEpoch(
   // The commits do not depend on the member that derives them.
   const runtime = new EngineRuntime(
     { committee: createCommittee(epoch), self: 0, rules, tuning: DEFAULT_TUNING, origin },
-    { loop: NO_LOOP, log: NO_LOG, links: NO_LINKS, machine: port, crypto: { hash, sign: unused, verify: unused } },
+    { loop: NO_LOOP, blockLog: NO_LOG, links: NO_LINKS, machine: port, crypto: { hash, sign: unused, verify: unused } },
   );
   runtime.start({ records: recordsOf(epoch, records), lostDisk: false });
   const undecided = runtime.orderUndecided();

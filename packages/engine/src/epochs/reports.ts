@@ -13,9 +13,10 @@ import {
   supportStatement,
   toHex,
 } from "@quorate/core";
+import { READY } from "../frame-kinds.ts";
 import type { Keys, SupervisorOptions } from "../supervisor-interface.ts";
-import type { Ends } from "./ends.ts";
-import { type Frame, type FrameOf, type LastCommit, READY } from "./frames.ts";
+import type { EpochChain } from "./epoch-chain.ts";
+import { type Frame, type FrameOf, type LastCommit } from "./frames.ts";
 
 /** A report is repeated after this time. The time doubles for a learner, because the machine may refuse it for good. */
 const REPEAT_MS_MIN = 250;
@@ -34,7 +35,7 @@ export interface ReportTicket {
 }
 
 interface ReportsPorts {
-  readonly ends: Pick<Ends, "epoch">;
+  readonly epochs: Pick<EpochChain, "epoch">;
   readonly keys: Keys;
   readonly history: LastCommit;
   /** Whether the state is durable up to this commit. If it is not, it soon will be. */
@@ -86,7 +87,7 @@ export class Reports {
 
   #sendReady({ name, publicKey }: EpochMember, members: readonly MemberNumber[], { index, time }: LastCommit): void {
     const { cluster, directory } = this.#options;
-    const { epoch } = this.#ports.ends.epoch;
+    const { epoch } = this.#ports.epochs.epoch;
     const statement = memberStatement(cluster, ["ready", name, directory, `${epoch}`, `${index}`, `${time}`]);
     const signature = this.#ports.keys.sign(publicKey, statement);
     for (const member of members) this.#ports.send(member, { kind: READY, directory, index, time, signature });

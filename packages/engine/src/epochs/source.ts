@@ -7,7 +7,7 @@
 // An honest follower rarely asks for a commit twice. So repeated requests have their own, small budget of time.
 import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
 import { BudgetQueue, TimeBudget } from "../budget.ts";
-import type { Relay } from "../observers/relay.ts";
+import { type ATTESTATION, type FOLLOW, NO_OFFER, OFFER, PIECE } from "../frame-kinds.ts";
 import type { Loop, Ticket } from "../ports.ts";
 import {
   ATTEST_BURST_MS,
@@ -18,19 +18,11 @@ import {
   statementOf,
   suffices,
 } from "./attestations.ts";
-import {
-  type ATTESTATION,
-  type Attested,
-  type Claim,
-  type FOLLOW,
-  type FrameOf,
-  NO_OFFER,
-  OFFER,
-  PIECE,
-} from "./frames.ts";
+import { type Attested, type Claim, type FrameOf } from "./frames.ts";
 import type { History } from "./history.ts";
+import type { Relay } from "./relay.ts";
 
-/** A member that runs its epoch holds a request for so long, until it has a new commit. */
+/** A member that runs its epoch holds a request for this long, until it has a new commit. */
 export const HOLD_MS: Millis = 1000;
 /** The shortest time between two offers for one follower. */
 const OFFER_EVERY_MS = 10;
@@ -149,7 +141,7 @@ export class Source<T extends Ticket> {
   }
 
   #choose(follower: MemberNumber, stream: Stream, now: Millis): void {
-    const { ends, history, isRunning, loop } = this.#ports;
+    const { epochs, history, isRunning, loop } = this.#ports;
     const { index, request } = stream;
     const relay = this.#ports.relay();
     const until = Math.min(history.index, request.until || history.index);
@@ -176,7 +168,7 @@ export class Source<T extends Ticket> {
     const { stage } = stream;
     this.#reached.set(follower, Math.max(reached, stage.kind === "attesting" ? stage.claim.last : stream.index));
     // Other members drop requests that come faster than they attest.
-    const hasAsked = stage.kind === "attesting" && !suffices(ends, stage.collection.signatures);
+    const hasAsked = stage.kind === "attesting" && !suffices(epochs, stage.collection.signatures);
     budget.charge(startedAt, hasAsked ? ATTEST_EVERY_MS / budget.share : 0);
     if (bytes === undefined) this.#refuse(follower, stream, true);
     else this.#allowedAt.set(follower, now + OFFER_EVERY_MS + bytes / OFFERED_BYTES_PER_MS);
@@ -199,7 +191,7 @@ export class Source<T extends Ticket> {
 
   /** Returns the size of the offer; undefined if the history lacks the commits. */
   #attest(stream: Stream, until: CommitIndex, now: Millis): number | undefined {
-    const { ends, history, keys } = this.#ports;
+    const { epochs, history, keys } = this.#ports;
     const first = stream.index + 1;
     const last = history.lastOfClaim(first, until);
     if (last === undefined) return undefined;
@@ -207,7 +199,7 @@ export class Source<T extends Ticket> {
     const collection = new Collection(
       this.#ports,
       { topic: "log", first, last },
-      statementOf(keys, ends.epochOf(last), claim),
+      statementOf(keys, epochs.epochOf(last), claim),
     );
     stream.stage = {
       kind: "attesting",
@@ -217,13 +209,13 @@ export class Source<T extends Ticket> {
       isNewest: last === history.index,
     };
     stream.since = now;
-    if (!suffices(ends, collection.signatures)) collection.ask();
+    if (!suffices(epochs, collection.signatures)) collection.ask();
     return claim.bytes;
   }
 
   #awaitProof(follower: MemberNumber, stream: Stream, stage: Extract<Stage, { kind: "attesting" }>, now: Millis): void {
     const { signatures } = stage.collection;
-    if (suffices(this.#ports.ends, signatures))
+    if (suffices(this.#ports.epochs, signatures))
       this.#offer(follower, stream, [{ claim: stage.claim, signatures }], stage, now);
     else if (this.#isDue(stream.since + ATTEST_MS_MAX, now)) this.#refuse(follower, stream, true);
   }

@@ -3,8 +3,9 @@
 // A replica that is behind may not know yet that an observer is removed. So commands wait for a barrier unless the state is recent.
 // Large replies wait until the observer has confirmed the earlier ones, because a link ends if too many bytes wait on it.
 import type { CommitIndex, MemberNumber } from "@quorate/core";
-import { type FORWARD, FORWARDED, type FrameOf } from "../epochs/frames.ts";
+import { type FrameOf } from "../epochs/frames.ts";
 import type { Peers } from "../epochs/peers.ts";
+import { type FORWARD, FORWARDED } from "../frame-kinds.ts";
 import type { Forwarded, Supervisor, SupervisorPorts } from "../supervisor-interface.ts";
 import { REPLY_BYTES_MAX, SENT_MAX, SHORT_BYTES } from "./forwarder.ts";
 
@@ -26,7 +27,7 @@ interface ForwardingPorts extends Pick<SupervisorPorts, "execute"> {
   isObserver(peer: MemberNumber): boolean;
   /** Whether the state lacks no commit that is older than a few seconds. */
   isRecent(): boolean;
-  /** Plans the turn that writes the frames. */
+  /** Schedules the iteration that writes the frames. */
   sent(): void;
 }
 

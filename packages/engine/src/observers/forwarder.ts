@@ -5,7 +5,8 @@
 // Commands keep their order, because the upstream changes only while no request is under way. A command is sent again only if the
 // upstream has refused it and all later commands.
 import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
-import { CONFIRM, FORWARD, type FORWARDED, type Frame, type FrameOf } from "../epochs/frames.ts";
+import { type Frame, type FrameOf } from "../epochs/frames.ts";
+import { CONFIRM, FORWARD, type FORWARDED } from "../frame-kinds.ts";
 import type { Loop, Read } from "../ports.ts";
 import type { Forwarded } from "../supervisor-interface.ts";
 
@@ -13,14 +14,14 @@ export const SENT_MAX = 4096;
 export const REPLY_BYTES_MAX: number = 12 * 1024 * 1024;
 /** The observer confirms only larger parts of replies. The short replies of `SENT_MAX` requests fit into the queue of a link. */
 export const SHORT_BYTES = 1024;
-/** A request waits so long for an upstream, and then so long for its answer and its commit. */
+/** A request waits this long for an upstream, and then this long for its answer and its commit. */
 const QUEUED_MS_MAX: Millis = 3000;
 const SENT_MS_MAX: Millis = 10_000;
 /** A Byzantine upstream can acknowledge commands and drop them. So in Byzantine mode, the upstream changes after this time. */
 const TURN_MS: Millis = 10_000;
 /** Memory of a request besides its command. */
 const REQUEST_WEIGHT = 64;
-/** A turn answers reads for at most this time. */
+/** An iteration answers reads for at most this time. */
 const ANSWER_MS_MAX: Millis = 10;
 const NO_BYTES = new Uint8Array(0);
 
@@ -183,7 +184,7 @@ export class Forwarder {
     }
   }
 
-  /** Answers the clients whose commit is applied. Returns whether reads are left for the next turn. */
+  /** Answers the clients whose commit is applied. Returns whether reads are left for the next iteration. */
   #deliver(now: Millis): boolean {
     const { applied, loop } = this.#ports;
     for (let next = this.#answered[0]; next !== undefined; next = this.#answered[0]) {

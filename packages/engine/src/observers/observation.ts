@@ -1,16 +1,16 @@
 // The part of a supervisor that only an observer uses: its place in the state, its age, its sources, and what it forwards.
 import type { CommitIndex, Millis, Observer } from "@quorate/core";
-import type { Ends } from "../epochs/ends.ts";
+import type { EpochChain } from "../epochs/epoch-chain.ts";
 import type { Follower } from "../epochs/follower.ts";
 import { DIFFERENCES_MAX, type History } from "../epochs/history.ts";
 import type { Peers } from "../epochs/peers.ts";
-import type { MarkListener } from "../marks.ts";
+import { type Batch, Relay } from "../epochs/relay.ts";
 import type { Tuning } from "../options.ts";
-import { type Divergence, encodeVerdict } from "../order/divergence.ts";
-import type { Log, Loop, Ticket } from "../ports.ts";
+import { type Divergence, encodeDivergence } from "../order/divergence.ts";
+import type { BlockLog, Loop, Ticket } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
+import type { Tracer } from "../trace-events.ts";
 import { Forwarder } from "./forwarder.ts";
-import { type Batch, Relay } from "./relay.ts";
 import { UpstreamChoice } from "./upstream-choice.ts";
 
 /** The age of a state that no source has confirmed. */
@@ -19,12 +19,12 @@ export const AGE_MS_MAX: Millis = 2 ** 40;
 export const CURRENT_MS: Millis = 5000;
 
 interface ObservationPorts<T extends Ticket> {
-  readonly ends: Ends;
+  readonly epochs: EpochChain;
   readonly history: History<T>;
   readonly keys: Keys;
-  readonly log: Log;
+  readonly blockLog: BlockLog;
   readonly loop: Loop;
-  readonly mark: MarkListener;
+  readonly trace: Tracer;
   readonly peers: Peers;
   readonly tuning: Tuning;
   follower(): Follower<T>;
@@ -39,21 +39,21 @@ export class Observation<T extends Ticket> {
   readonly #relay: Relay;
   /** Undefined unless the state names a key of this replica as an observer, also as a removed one. */
   self: Observer | undefined;
-  /** The state differs from that of the members. The verdict is final when the log has it. */
+  /** The state differs from that of the members. The divergence is final when the log has it. */
   divergence: Divergence | undefined;
   #wasCurrent = false;
 
   constructor(ports: ObservationPorts<T>) {
-    const { ends, history, keys, loop, peers, setClock, tuning } = ports;
+    const { epochs, history, keys, loop, peers, setClock, tuning } = ports;
     this.#ports = ports;
-    this.choice = new UpstreamChoice(ends, peers, tuning.feederCheckMs, () => (this.self?.feeders.length ?? 0) > 0);
-    this.#relay = new Relay(ends, keys, tuning.followedBytesMax / 4);
+    this.choice = new UpstreamChoice(epochs, peers, tuning.feederCheckMs, () => (this.self?.feeders.length ?? 0) > 0);
+    this.#relay = new Relay(epochs, keys, tuning.followedBytesMax / 4);
     this.forwarder = new Forwarder({
       loop,
       send: peers.send,
       waitingBytesMax: tuning.waitingBytesMax,
       upstreams: () => this.choice.upstreams(loop.now()),
-      isByzantine: () => ends.epoch.fault.byzantine > 0,
+      isByzantine: () => epochs.epoch.fault.byzantine > 0,
       applied: () => ({ index: history.index, isPartial: history.partial !== undefined }),
       setClock,
     });
@@ -81,7 +81,7 @@ export class Observation<T extends Ticket> {
 
   /** Call it when the membership has changed, unless this replica is a member or a learner. */
   findSelf(): Observer | undefined {
-    const { history, keys, mark } = this.#ports;
+    const { history, keys, trace } = this.#ports;
     const before = this.self;
     const isOwn = ({ number, publicKey }: Observer): boolean =>
       before ? number === before.number : keys.owns(publicKey);
@@ -89,7 +89,7 @@ export class Observation<T extends Ticket> {
     // One commit can remove more observers than the state remembers.
     this.self = history.membership.observers.find(isOwn) ?? (before && { ...before, removedAt });
     if (before === undefined) this.forwarder.turn = this.self?.number ?? 0;
-    else if (before.removedAt === 0 && this.self!.removedAt > 0) mark("follower-removed", { commit: removedAt });
+    else if (before.removedAt === 0 && this.self!.removedAt > 0) trace("follower-removed", { commit: removedAt });
     return this.self;
   }
 
@@ -109,7 +109,7 @@ export class Observation<T extends Ticket> {
 
   /** Returns whether the observer needs other links. */
   run(now: Millis): boolean {
-    const { history, mark } = this.#ports;
+    const { history, trace } = this.#ports;
     if (this.self === undefined) return false;
     if (this.self.removedAt > 0) this.forwarder.stop();
     if (history.differences.length >= DIFFERENCES_MAX && this.divergence === undefined) this.#diverged();
@@ -119,16 +119,16 @@ export class Observation<T extends Ticket> {
     this.forwarder.run(now);
     const follower = this.#ports.follower();
     const isChanged = this.choice.run(now, this.isCurrent && (follower.isCaughtUp || !follower.needsState));
-    if (isChanged && this.choice.usesMembers) mark("follower-falls-back", { commit: history.index });
+    if (isChanged && this.choice.usesMembers) trace("follower-falls-back", { commit: history.index });
     return isChanged;
   }
 
   /** The first member stands for all, because a digest does not name its source. */
   #diverged(): void {
-    const { history, log } = this.#ports;
-    const verdict = { isFinal: true, differences: [{ member: 0, commit: history.differences[0]! }] };
-    this.divergence = { ...verdict, isFinal: false };
-    log.append(0, encodeVerdict(verdict));
-    log.sync(() => void (this.divergence = verdict));
+    const { history, blockLog } = this.#ports;
+    const decision = { isFinal: true, differences: [{ member: 0, commit: history.differences[0]! }] };
+    this.divergence = { ...decision, isFinal: false };
+    blockLog.append(0, encodeDivergence(decision));
+    blockLog.sync(() => void (this.divergence = decision));
   }
 }

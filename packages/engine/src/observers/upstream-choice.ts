@@ -4,7 +4,7 @@
 //
 // An observer with feeders has links to the members only meanwhile. At long intervals, it avoids its feeders to check them.
 import type { MemberNumber, Millis } from "@quorate/core";
-import type { Ends } from "../epochs/ends.ts";
+import type { EpochChain } from "../epochs/epoch-chain.ts";
 import type { Peers } from "../epochs/peers.ts";
 
 /** Time for the links to the feeders. */
@@ -14,7 +14,7 @@ const FALLBACK_MS: Millis = 5000;
 const AVOID_MS: Millis = 60_000;
 
 export class UpstreamChoice {
-  readonly #ends: Ends;
+  readonly #epochs: EpochChain;
   readonly #peers: Peers;
   readonly #avoidedUntil = new Map<MemberNumber, Millis>();
   readonly #hasFeeders: () => boolean;
@@ -25,10 +25,10 @@ export class UpstreamChoice {
   #isFallingBack = false;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(ends: Ends, peers: Peers, checkMs: Millis, hasFeeders: () => boolean) {
+  constructor(epochs: EpochChain, peers: Peers, checkMs: Millis, hasFeeders: () => boolean) {
     this.#checkMs = checkMs;
     this.#hasFeeders = hasFeeders;
-    this.#ends = ends;
+    this.#epochs = epochs;
     this.#peers = peers;
   }
 
@@ -56,7 +56,7 @@ export class UpstreamChoice {
   /** Returns whether `usesMembers` has changed. */
   run(now: Millis, isSupplied: boolean): boolean {
     const hasFeeders = this.#hasFeeders();
-    // An observer that is up to date has a turn in each second, so the check needs no timer.
+    // An observer that is up to date has an iteration in each second, so the check needs no timer.
     if (now >= (this.#checkedAt ??= now) + this.#checkMs) {
       this.#checkedAt = now;
       for (const feeder of this.#running("feeder")) this.avoid(feeder, now, FALLBACK_MS);
@@ -76,7 +76,7 @@ export class UpstreamChoice {
   }
 
   #running(role: "feeder" | "member"): MemberNumber[] {
-    const { epoch } = this.#ends.epoch;
+    const { epoch } = this.#epochs.epoch;
     return [...this.#peers.linked]
       .filter(([peer, link]) => this.#peers.roleOf(peer) === role && !link.isIgnored && link.runs(epoch))
       .map(([peer]) => peer);

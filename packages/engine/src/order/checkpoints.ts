@@ -1,12 +1,11 @@
 // Checkpoints: the commits from which a restart continues.
+
 import { type CommitIndex, Reader, type Round, Writer } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { readPoint, writePoint } from "../messages.ts";
-import type { Log, LogRecord } from "../ports.ts";
+import type { BlockLog, LogRecord } from "../ports.ts";
+import { CHECKPOINT_RECORD } from "../record-kinds.ts";
 import type { CommitPoint } from "./commit.ts";
-
-/** First byte of a checkpoint's record. */
-export const CHECKPOINT_KIND = 32;
 
 export interface Checkpoint {
   readonly point: CommitPoint;
@@ -18,7 +17,7 @@ export interface Checkpoint {
 
 export function encodeCheckpoint({ gapRound, ownRound, point }: Checkpoint): Uint8Array {
   const writer = new Writer(128);
-  writer.byte(CHECKPOINT_KIND);
+  writer.byte(CHECKPOINT_RECORD);
   writer.varint(ownRound);
   writer.varint(gapRound);
   writePoint(writer, point);
@@ -28,7 +27,7 @@ export function encodeCheckpoint({ gapRound, ownRound, point }: Checkpoint): Uin
 /** Undefined if the bytes are not a checkpoint. */
 export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint | undefined {
   const reader = new Reader(bytes);
-  if (reader.byte() !== CHECKPOINT_KIND) return undefined;
+  if (reader.byte() !== CHECKPOINT_RECORD) return undefined;
   const checkpoint = { ownRound: reader.round(), gapRound: reader.round(), point: readPoint(reader, members) };
   reader.end();
   return reader.failure === undefined ? checkpoint : undefined;
@@ -40,12 +39,12 @@ export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint
  */
 export function oldestResumable(
   records: readonly LogRecord[],
-  log: Pick<Log, "find">,
+  blockLog: Pick<BlockLog, "find">,
   { gcDepth, members }: { readonly gcDepth: Round; readonly members: number },
 ): CommitIndex {
   const checkpoints = records.flatMap(({ bytes }) => decodeCheckpoint(bytes, members) ?? []);
   const gapRound = checkpoints.at(-1)?.gapRound ?? 0;
-  const hasBlocksAbove = (round: Round): boolean => round >= gapRound && log.find(round) !== undefined;
+  const hasBlocksAbove = (round: Round): boolean => round >= gapRound && blockLog.find(round) !== undefined;
   if (hasBlocksAbove(0)) return 0;
   const oldest = checkpoints.find(({ point }) => hasBlocksAbove(Math.max(0, point.round - gcDepth)));
   return oldest?.point.index ?? Number.POSITIVE_INFINITY;
@@ -60,18 +59,18 @@ interface Kept {
 
 export class Checkpoints {
   readonly #core: EpochCore;
-  readonly #log: Log;
+  readonly #blockLog: BlockLog;
   #kept: Kept[] = [];
   #gapRound: Round = 0;
 
-  constructor(core: EpochCore, log: Log) {
+  constructor(core: EpochCore, blockLog: BlockLog) {
     this.#core = core;
-    this.#log = log;
+    this.#blockLog = blockLog;
   }
 
   /** The position from which the log has all blocks above a round; undefined if the log lacks any of them. */
   find(above: Round): number | undefined {
-    return above < this.#gapRound ? undefined : this.#log.find(above);
+    return above < this.#gapRound ? undefined : this.#blockLog.find(above);
   }
 
   /** A snapshot of this commit has replaced the state. The blocks below its horizon will never be fetched. */
@@ -82,7 +81,7 @@ export class Checkpoints {
   /** Appends a checkpoint to the log. Call it after the commit is applied. */
   write(point: CommitPoint): void {
     const horizon = Math.max(0, point.round - this.#core.rules.gcDepth);
-    this.#log.append(
+    this.#blockLog.append(
       horizon + 1,
       encodeCheckpoint({ point, ownRound: this.#core.own.round, gapRound: this.#gapRound }),
     );
@@ -108,6 +107,6 @@ export class Checkpoints {
     const safe = this.#kept.findLastIndex((kept) => kept.isDurable && kept.index <= index);
     if (safe < 0) return;
     this.#kept = this.#kept.slice(safe);
-    this.#log.forget(this.#kept[0]!.horizon);
+    this.#blockLog.forget(this.#kept[0]!.horizon);
   }
 }

@@ -2,7 +2,8 @@
 // also covers the log and all replies so far.
 //
 // All replicas take a digest after the first commit of each interval of log time, and after the last commit when the cluster falls
-// idle. Keep-alives carry the newest digest. A verdict is a record of the log, so a restart does not forget it.
+// idle. Keep-alives carry the newest digest. A divergence is a record of the log, so a restart does not forget it.
+
 import {
   type AuthorIndex,
   type CommitIndex,
@@ -13,10 +14,8 @@ import {
   Writer,
 } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
-import type { Commit, Log, LogRecord, Ports, StateMachine } from "../ports.ts";
-
-/** First byte of the record of a verdict. */
-export const VERDICT_KIND = 40;
+import type { BlockLog, Commit, LogRecord, Ports, StateMachine } from "../ports.ts";
+import { DIVERGENCE_RECORD } from "../record-kinds.ts";
 
 /** After this time without a commit, the cluster counts as idle. */
 const IDLE_MS = 250;
@@ -54,17 +53,17 @@ interface Peer {
 
 const NO_REPORT: Report = { index: 0, digest: "" };
 
-/** The verdict that a log with these records holds. */
+/** The divergence that a log with these records holds. */
 export function divergenceIn(records: Iterable<LogRecord>): Divergence | undefined {
-  let verdict: Divergence | undefined;
-  for (const { bytes } of records) if (bytes[0] === VERDICT_KIND) verdict = decodeVerdict(bytes);
-  return verdict;
+  let divergence: Divergence | undefined;
+  for (const { bytes } of records) if (bytes[0] === DIVERGENCE_RECORD) divergence = decodeDivergence(bytes);
+  return divergence;
 }
 
-export function encodeVerdict(verdict: Divergence | undefined): Uint8Array {
-  const { differences = [], isFinal = false } = verdict ?? {};
+export function encodeDivergence(divergence: Divergence | undefined): Uint8Array {
+  const { differences = [], isFinal = false } = divergence ?? {};
   const writer = new Writer(32);
-  writer.byte(VERDICT_KIND);
+  writer.byte(DIVERGENCE_RECORD);
   writer.flag(isFinal);
   writer.varint(differences.length);
   for (const { commit, member } of differences) {
@@ -74,7 +73,7 @@ export function encodeVerdict(verdict: Divergence | undefined): Uint8Array {
   return writer.finish();
 }
 
-function decodeVerdict(bytes: Uint8Array): Divergence | undefined {
+function decodeDivergence(bytes: Uint8Array): Divergence | undefined {
   const reader = new Reader(bytes.subarray(1));
   const isFinal = reader.flag();
   const differences = Array.from({ length: reader.varint() }, () => ({
@@ -92,7 +91,7 @@ function stakeOf(peers: readonly Peer[], counts: (peer: Peer) => boolean): numbe
 
 export class Comparison {
   readonly #core: EpochCore;
-  readonly #log: Log;
+  readonly #blockLog: BlockLog;
   readonly #machine: StateMachine;
   readonly #isApplying: () => boolean;
   readonly #peers: readonly Peer[];
@@ -104,16 +103,16 @@ export class Comparison {
   /** The time since which at least as much stake differs as agrees; `Infinity` otherwise. */
   #contestedAt: Millis = Number.POSITIVE_INFINITY;
   /** Undefined while the replica may serve. */
-  verdict: Divergence | undefined;
+  divergence: Divergence | undefined;
   /** A member began or ceased to differ since the last `decide`. */
   hasNews = false;
-  /** A verdict waits for a sync. */
+  /** A divergence waits for a sync. */
   isWriting = false;
 
   /** `isApplying`: whether a commit is partly applied. The state then has no digest. */
-  constructor(core: EpochCore, { log, machine }: Pick<Ports, "log" | "machine">, isApplying: () => boolean) {
+  constructor(core: EpochCore, { blockLog, machine }: Pick<Ports, "blockLog" | "machine">, isApplying: () => boolean) {
     this.#core = core;
-    this.#log = log;
+    this.#blockLog = blockLog;
     this.#machine = machine;
     this.#isApplying = isApplying;
     this.#peers = core.committee.stakes.map((stake) => ({ stake, agreedAt: 0, differsFrom: 0, early: [] }));
@@ -123,14 +122,14 @@ export class Comparison {
    * Whether the own state may be wrong. The replica then serves no snapshot, because a copy would count as agreeing.
    */
   get isDoubtful(): boolean {
-    return this.verdict !== undefined || this.#contestedAt < Number.POSITIVE_INFINITY;
+    return this.divergence !== undefined || this.#contestedAt < Number.POSITIVE_INFINITY;
   }
 
-  /** Takes a verdict that the start found in the log. */
+  /** Takes a divergence that the start found in the log. */
   found(bytes: Uint8Array): void {
-    this.verdict = decodeVerdict(bytes);
+    this.divergence = decodeDivergence(bytes);
     for (const peer of this.#peers) peer.differsFrom = 0;
-    for (const { commit, member } of this.verdict?.differences ?? []) this.#peers[member]!.differsFrom = commit;
+    for (const { commit, member } of this.divergence?.differences ?? []) this.#peers[member]!.differsFrom = commit;
   }
 
   /**
@@ -168,11 +167,11 @@ export class Comparison {
     else peer.early[Math.min(1, peer.early.length)] = { index, digest };
   }
 
-  /** Updates the verdict, and logs it. Returns whether it has changed. */
+  /** Updates the divergence, and logs it. Returns whether it has changed. */
   decide(now: Millis, isServing: boolean): boolean {
     if (!this.hasNews && !this.isDoubtful) return false;
     this.hasNews = false;
-    const before = this.verdict;
+    const before = this.divergence;
     if (before?.isFinal === true) return false;
     const different = stakeOf(this.#peers, ({ differsFrom }) => differsFrom > 0);
     const isContested = different > this.#core.committee.fault.byzantine && different >= this.#agreeingStake();
@@ -183,7 +182,7 @@ export class Comparison {
     const differences = this.#peers.flatMap(({ differsFrom }, member) =>
       differsFrom === 0 ? [] : { member, commit: differsFrom },
     );
-    this.verdict = isRefusing ? { isFinal, differences } : undefined;
+    this.divergence = isRefusing ? { isFinal, differences } : undefined;
     this.#write();
     return true;
   }
@@ -197,13 +196,13 @@ export class Comparison {
     return committee.stakes[self]! + stakeOf(this.#peers, (peer) => peer.differsFrom === 0 && peer.agreedAt >= from);
   }
 
-  /** Repeats the verdict after a checkpoint, because the log deletes older records. */
+  /** Repeats the divergence after a checkpoint, because the log deletes older records. */
   keep(): void {
-    if (this.verdict !== undefined) this.#write();
+    if (this.divergence !== undefined) this.#write();
   }
 
   #write(): void {
-    this.#log.append(this.#core.log.undecidedRound, encodeVerdict(this.verdict));
+    this.#blockLog.append(this.#core.committer.undecidedRound, encodeDivergence(this.divergence));
     this.isWriting = true;
   }
 
@@ -226,7 +225,7 @@ export class Comparison {
     }
   }
 
-  /** A member can change its position twice for each own digest, so it cannot fill the log with verdicts. */
+  /** A member can change its position twice for each own digest, so it cannot fill the log with divergences. */
   #compare(peer: Peer, { digest, index }: Report): void {
     const own = this.#digests.get(index);
     if (own === undefined || index <= peer.agreedAt || index < peer.differsFrom) return;

@@ -2,7 +2,7 @@
 //
 // Every read quorum has a member that has seen each acknowledged write. The write is in the history of that member's
 // newest block, or of a block of the same round that it votes for. So a barrier asks a read quorum for its newest
-// rounds. It then waits until these blocks have arrived, and all open blocks in their histories are applied.
+// rounds. It then waits until these blocks have arrived, and all unordered blocks in their histories are applied.
 //
 // A Byzantine member can report a block that no commit will order. So each answer is checked separately, and any
 // answers with enough stake pass the barrier.
@@ -10,7 +10,8 @@ import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { Block } from "../dag/block.ts";
 import { hasMember } from "../dag/mask.ts";
-import { FRONTIER_REQUEST, type Message } from "../messages.ts";
+import { FRONTIER_REQUEST } from "../frame-kinds.ts";
+import { type Message } from "../messages.ts";
 import type { Loop, Read } from "../ports.ts";
 
 interface Barrier {
@@ -19,7 +20,7 @@ interface Barrier {
   /** The newest round of each member that has answered. */
   readonly rounds: (Round | undefined)[];
   /** By member: the blocks that must be ordered. Undefined until the member's newest block has arrived. */
-  readonly open: (readonly Block[] | undefined)[];
+  readonly unordered: (readonly Block[] | undefined)[];
   /** Set when the blocks of a read quorum are ordered: the commit that must be applied. */
   commit: CommitIndex | undefined;
   resendAt: Millis;
@@ -29,7 +30,7 @@ interface Barrier {
 
 const RESEND_MS = 100;
 /**
- * A turn answers reads for at most this time. Servers can then send large replies before more are made, and disconnect
+ * An iteration answers reads for at most this time. Servers can then send large replies before more are made, and disconnect
  * clients that do not read them.
  */
 const ANSWER_MS_MAX = 10;
@@ -48,14 +49,14 @@ export class Reads {
     this.#send = send;
   }
 
-  /** Whether reads can be answered in the next turn. */
+  /** Whether reads can be answered in the next iteration. */
   get isWaiting(): boolean {
     return this.#passed.length > 0;
   }
 
   /**
    * Whether a read waits for blocks that only further rounds can order. An honest block may vote for a Byzantine block
-   * whose history has an old open block. An idle cluster would never reference either of them.
+   * whose history has an old unordered block. An idle cluster would never reference either of them.
    */
   get needRounds(): boolean {
     return this.#barriers.some(({ commit, isStalled }) => isStalled && commit === undefined);
@@ -110,12 +111,12 @@ export class Reads {
 
   #begin(now: Millis): void {
     const { members } = this.#core.committee;
-    const [rounds, open] = [members.map(() => undefined), members.map(() => undefined)];
+    const [rounds, unordered] = [members.map(() => undefined), members.map(() => undefined)];
     const barrier = {
       id: ++this.#lastId,
       reads: this.#reads,
       rounds,
-      open,
+      unordered,
       commit: undefined,
       resendAt: 0,
       isStalled: false,
@@ -126,52 +127,55 @@ export class Reads {
   }
 
   #ask(barrier: Barrier, now: Millis): void {
-    const { committee, own, pace, self } = this.#core;
-    const answered = committee.stakes.reduce((sum, stake, member) => sum + (barrier.open[member] ? stake : 0), 0);
-    barrier.isStalled = answered >= committee.thresholds.overlap;
+    const { committee, own, pacemaker, self } = this.#core;
+    const answered = committee.stakes.reduce((sum, stake, member) => sum + (barrier.unordered[member] ? stake : 0), 0);
+    barrier.isStalled = answered >= committee.thresholds.readQuorum;
     barrier.resendAt = now + RESEND_MS;
     barrier.rounds[self] = own.durableRound;
-    for (const [member, open] of barrier.open.entries())
-      if (pace.linked[member] && open === undefined) this.#send(member, { kind: FRONTIER_REQUEST, id: barrier.id });
+    for (const [member, unordered] of barrier.unordered.entries())
+      if (pacemaker.linked[member] && unordered === undefined)
+        this.#send(member, { kind: FRONTIER_REQUEST, id: barrier.id });
   }
 
   #isOrdered(barrier: Barrier): boolean {
     if (barrier.commit !== undefined) return true;
-    const { committee, dag, log } = this.#core;
+    const { committee, dag, committer } = this.#core;
     let stake = 0;
     for (const [member, round] of barrier.rounds.entries()) {
-      if (barrier.open[member] === undefined && round !== undefined && this.#isHere(member, round)) {
+      if (barrier.unordered[member] === undefined && round !== undefined && this.#isHere(member, round)) {
         const block = dag.get(round, member);
-        barrier.open[member] = block === undefined ? [] : this.#openIn([block, ...this.#votedFor(block)]);
+        barrier.unordered[member] = block === undefined ? [] : this.#unorderedIn([block, ...this.#votedFor(block)]);
       }
-      if (barrier.open[member]?.every((block) => block.inCommittedHistory || block.round <= log.horizon))
+      if (barrier.unordered[member]?.every((block) => block.inCommittedHistory || block.round <= committer.horizon))
         stake += committee.stakes[member]!;
     }
-    if (stake >= committee.thresholds.overlap) barrier.commit = log.point.index;
+    if (stake >= committee.thresholds.readQuorum) barrier.commit = committer.point.index;
     return barrier.commit !== undefined;
   }
 
-  /** The open blocks in these histories. Other open blocks may have arrived too late ever to be ordered. */
-  #openIn(blocks: readonly Block[]): readonly Block[] {
-    const { dag, log } = this.#core;
-    if (log.open.length === 0) return [];
-    dag.search(blocks, Math.min(...log.open.map(({ round }) => round)));
-    return log.open.filter((block) => dag.isReached(block));
+  /** The unordered blocks in these histories. Other unordered blocks may have arrived too late ever to be ordered. */
+  #unorderedIn(blocks: readonly Block[]): readonly Block[] {
+    const { dag, committer } = this.#core;
+    if (committer.unordered.length === 0) return [];
+    dag.search(blocks, Math.min(...committer.unordered.map(({ round }) => round)));
+    return committer.unordered.filter((block) => dag.isReached(block));
   }
 
-  #votedFor({ round, same }: Block): readonly Block[] {
+  #votedFor({ round, sameRoundVotes }: Block): readonly Block[] {
     const { committee, dag } = this.#core;
-    return committee.members.flatMap((_, member) => (hasMember(same, member) ? (dag.get(round, member) ?? []) : []));
+    return committee.members.flatMap((_, member) =>
+      hasMember(sameRoundVotes, member) ? (dag.get(round, member) ?? []) : [],
+    );
   }
 
   /** Whether the member's block is accepted, and with it the blocks of its round that it votes for. */
   #isHere(author: AuthorIndex, round: Round): boolean {
-    const { committee, dag, log } = this.#core;
-    if (round <= log.horizon) return true;
+    const { committee, dag, committer } = this.#core;
+    if (round <= committer.horizon) return true;
     const block = dag.get(round, author);
     if (block === undefined) return false;
     return committee.members.every(
-      (_, member) => !hasMember(block.same, member) || dag.get(round, member) !== undefined,
+      (_, member) => !hasMember(block.sameRoundVotes, member) || dag.get(round, member) !== undefined,
     );
   }
 }

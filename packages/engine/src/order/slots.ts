@@ -77,7 +77,7 @@ export class Slots {
     if (block === undefined || !dag.isReached(block)) return false;
     let stake = 0;
     for (const vote of dag.at(round + 1)?.blocks ?? [])
-      if (vote !== undefined && dag.isReached(vote) && hasMember(vote.strong, member))
+      if (vote !== undefined && dag.isReached(vote) && hasMember(vote.strongParents, member))
         stake += this.#committee.stakes[vote.author]!;
     return stake >= this.#committee.thresholds.quorum;
   }

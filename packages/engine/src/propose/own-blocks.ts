@@ -1,7 +1,7 @@
 // The blocks that this member makes, and the commands in them until a commit orders them.
 //
-//   made ──► durable ──► crash mode: offered to the intake
-//                   └──► Byzantine mode: proposed ──► certified, and offered to the intake
+//   made ──► durable ──► crash mode: offered to the block manager
+//                   └──► Byzantine mode: proposed ──► certified, and offered to the block manager
 //                                                └──► withdrawn
 //
 // An own block counts for no member, this one included, until it is durable. Then it enters the DAG as every other block does, so
@@ -11,7 +11,7 @@
 // an earlier block will be ordered.
 import { equalBytes, invariant, type Millis, type Round } from "@quorate/core";
 import { type Block, isProposal } from "../dag/block.ts";
-import type { MarkListener } from "../marks.ts";
+import type { Tracer } from "../trace-events.ts";
 import type { PayloadSource } from "./submissions.ts";
 
 /** How the next own block relates to the earlier ones. */
@@ -29,7 +29,7 @@ const WITHDRAWN_MS_MAX = 5000;
 
 export class OwnBlocks {
   readonly #submissions: PayloadSource;
-  readonly #mark: MarkListener;
+  readonly #trace: Tracer;
   #chain: Chain = INTACT;
   #round: Round = 0;
   #durableRound: Round = 0;
@@ -43,9 +43,9 @@ export class OwnBlocks {
   #unordered: Block[] = [];
   #isLogShort = false;
 
-  constructor(submissions: PayloadSource, mark: MarkListener) {
+  constructor(submissions: PayloadSource, trace: Tracer) {
     this.#submissions = submissions;
-    this.#mark = mark;
+    this.#trace = trace;
   }
 
   get chain(): Chain {
@@ -148,7 +148,7 @@ export class OwnBlocks {
   /** An own block entered the DAG: after its sync or its certificate, from the log, or from another member. */
   accepted(block: Block): void {
     if (block.round === this.#proposed?.round) this.#proposed = undefined;
-    if (this.#isWithdrawn(block)) this.#mark("withdrawn-certified", { round: block.round });
+    if (this.#isWithdrawn(block)) this.#trace("withdrawn-certified", { round: block.round });
     // A certified block is another object than its proposal.
     const at = this.#unordered.findIndex(({ round }) => round === block.round);
     const made = this.#unordered[at];
@@ -183,7 +183,7 @@ export class OwnBlocks {
     this.#proposed = undefined;
     this.#withdrawn.push({ round, until: now + WITHDRAWN_MS_MAX });
     this.becomeBroken(roundMin);
-    this.#mark("proposal-withdrawn", { round });
+    this.#trace("proposal-withdrawn", { round });
   }
 
   /**
@@ -209,13 +209,13 @@ export class OwnBlocks {
     for (const block of passed) {
       if (block.inCommittedHistory) continue;
       this.#fail([block], block.round <= horizon ? "not-applied" : "unknown");
-      this.#mark("commands-overtaken", { round: block.round, commands: block.commands });
+      this.#trace("commands-overtaken", { round: block.round, commands: block.commands });
     }
     if (unordered.length === 0 || unordered.at(-1)!.round > horizon) return;
     for (const block of unordered.splice(0).reverse()) {
       this.#submissions.again(block.payload, block.tickets!);
       block.tickets = undefined;
-      this.#mark("commands-resubmitted", { round: block.round, commands: block.commands });
+      this.#trace("commands-resubmitted", { round: block.round, commands: block.commands });
     }
   }
 

@@ -4,8 +4,7 @@ import { allocateBytes, type Millis, type Round } from "@quorate/core";
 import { headerBytesMax, writeWord } from "../dag/block.ts";
 import { COMMAND_OVERHEAD, commandEnd } from "../dag/payload.ts";
 import type { Rules, Tuning } from "../options.ts";
-import type { Ticket } from "../ports.ts";
-import type { CommandWriter } from "../runtime-interface.ts";
+import type { CommandWriter, Ticket } from "../ports.ts";
 
 const BUFFER_BYTES_MIN = 512;
 /** The limit for waiting bytes is the amount that the cluster commits in this time. */
@@ -67,7 +66,7 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
   closed = true;
   /**
    * While set, no block takes commands, so they can still fail as `not-applied`. Set without a quorum, while
-   * commits wait for the state machine, and at the limit of `PayloadPace`.
+   * commits wait for the state machine, and at the limit of `PayloadRateLimit`.
    */
   isHeld = false;
 

@@ -6,7 +6,8 @@ import type { EpochCore } from "../core.ts";
 import { Block, isProposal, readWord, withoutSignatures } from "../dag/block.ts";
 import { blocksIn } from "../dag/block-record.ts";
 import { isProvedBy, lastRoundOfChain } from "../dag/stripped-blocks.ts";
-import { ALL, END, FETCH_MAX, GONE, type Message, MORE, type Outcome } from "../messages.ts";
+import { SYNC_DONE } from "../frame-kinds.ts";
+import { ALL, FETCH_MAX, GONE, type Message, MORE, type Outcome } from "../messages.ts";
 import type { Checkpoints } from "../order/checkpoints.ts";
 import type { LogRecord, Ports } from "../ports.ts";
 import type { Budgets } from "./budgets.ts";
@@ -43,7 +44,7 @@ interface AnswersOptions {
 
 export class Answers {
   readonly #core: EpochCore;
-  readonly #ports: Pick<Ports, "links" | "log" | "loop">;
+  readonly #ports: Pick<Ports, "links" | "blockLog" | "loop">;
   readonly #budgets: Budgets;
   readonly #checkpoints: Checkpoints;
   readonly #bytesMax: number;
@@ -54,7 +55,7 @@ export class Answers {
 
   constructor(
     core: EpochCore,
-    ports: Pick<Ports, "links" | "log" | "loop">,
+    ports: Pick<Ports, "links" | "blockLog" | "loop">,
     { budgets, bytesMax, checkpoints, readDone }: AnswersOptions,
     send: (to: AuthorIndex, message: Message) => void,
   ) {
@@ -142,18 +143,18 @@ export class Answers {
   /** Ends a part after which more blocks follow. The next part needs no request, which would cost a round trip. */
   #continue(to: AuthorIndex, { parts, position, rounds }: Want): void {
     if (parts > 1) this.#requests[to]!.want ??= { rounds, position, parts: parts - 1 };
-    else this.#send(to, { kind: END, outcome: MORE, position });
+    else this.#send(to, { kind: SYNC_DONE, outcome: MORE, position });
   }
 
   #sendAbove(to: AuthorIndex, want: Want): void {
     const { rounds } = want;
-    const { dag, mark } = this.#core;
+    const { dag, trace } = this.#core;
     const above = Math.min(...rounds.map((round, author) => this.lacksAbove(round, author)));
-    if (above === Number.POSITIVE_INFINITY) this.#send(to, { kind: END, outcome: ALL, position: 0 });
+    if (above === Number.POSITIVE_INFINITY) this.#send(to, { kind: SYNC_DONE, outcome: ALL, position: 0 });
     else if (above < dag.floor || !this.#sendFromMemory(to, want, above)) {
       const found = this.#checkpoints.find(above);
-      mark(found === undefined ? "blocks-deleted" : "blocks-from-log", { member: to, round: above });
-      if (found === undefined) this.#send(to, { kind: END, outcome: GONE, position: 0 });
+      trace(found === undefined ? "blocks-deleted" : "blocks-from-log", { member: to, round: above });
+      if (found === undefined) this.#send(to, { kind: SYNC_DONE, outcome: GONE, position: 0 });
       else this.#sendFromLog(to, { ...want, position: found });
     }
   }
@@ -196,7 +197,7 @@ export class Answers {
     const sent = [...rounds];
     for (const { author, round } of lastBlocks) sent[author] = round;
     if (outcome === MORE) this.#continue(to, { rounds: sent, position: 0, parts });
-    else this.#send(to, { kind: END, outcome, position: 0 });
+    else this.#send(to, { kind: SYNC_DONE, outcome, position: 0 });
     return true;
   }
 
@@ -219,7 +220,7 @@ export class Answers {
       }
       this.#sendBlocks(to, blocks);
       const last = records.at(-1);
-      if (last === undefined) this.#send(to, { kind: END, outcome: ALL, position: 0 });
+      if (last === undefined) this.#send(to, { kind: SYNC_DONE, outcome: ALL, position: 0 });
       else this.#continue(to, { rounds, position: last.position + 1, parts });
     });
   }
@@ -271,7 +272,7 @@ export class Answers {
     const requests = this.#requests[to]!;
     requests.isReading = true;
     this.#charge(to, SEARCH_BYTES);
-    this.#ports.log.read(position, bytesMax, (records) => {
+    this.#ports.blockLog.read(position, bytesMax, (records) => {
       requests.isReading = false;
       done(records);
       this.#readDone();

@@ -1,8 +1,8 @@
 // Limits the work that each member can cause per second. A request is served if its member has budget left, and is
 // charged afterwards. So a member exceeds its budget by one request at most, and never uses another's budget.
 import type { AuthorIndex, Millis } from "@quorate/core";
-import type { MarkListener } from "../marks.ts";
 import type { Tuning } from "../options.ts";
+import type { Tracer } from "../trace-events.ts";
 
 /**
  * - `bytes`: bytes of blocks that are read from the log or sent for the member.
@@ -23,9 +23,9 @@ interface Account {
 export class Budgets {
   readonly #perSecond: Readonly<Record<Resource, number>>;
   readonly #accounts: readonly Readonly<Record<Resource, Account>>[];
-  readonly #mark: MarkListener;
+  readonly #trace: Tracer;
 
-  constructor(members: number, { answerBytesPerSecond }: Tuning, mark: MarkListener) {
+  constructor(members: number, { answerBytesPerSecond }: Tuning, trace: Tracer) {
     const open = (): Account => ({ paidAt: Number.NEGATIVE_INFINITY, isExhausted: false });
     this.#perSecond = {
       bytes: answerBytesPerSecond,
@@ -35,7 +35,7 @@ export class Budgets {
       bytes: open(),
       certificates: open(),
     }));
-    this.#mark = mark;
+    this.#trace = trace;
   }
 
   /** Whether the member has budget left. */
@@ -43,7 +43,7 @@ export class Budgets {
     const account = this.#accounts[member]![resource];
     if (now >= account.paidAt) account.isExhausted = false;
     if (now >= this.allowedAt(member, resource)) return true;
-    if (!account.isExhausted) this.#mark("budget-exhausted", { member, resource });
+    if (!account.isExhausted) this.#trace("budget-exhausted", { member, resource });
     account.isExhausted = true;
     return false;
   }

@@ -2,7 +2,8 @@
 // time. It sends from memory, or from its log. If no member's log goes back far enough, a snapshot of the state is needed.
 import { type AuthorIndex, type CommitIndex, honestStake, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
-import { GONE, type Message, MORE, type Outcome, PARTS_MAX, WANT } from "../messages.ts";
+import { WANT } from "../frame-kinds.ts";
+import { GONE, type Message, MORE, type Outcome, PARTS_MAX } from "../messages.ts";
 
 /** After this time without an answer, the replica asks the next source. */
 const TIMEOUT_MS = 500;
@@ -37,7 +38,7 @@ export class CatchUp {
   readonly #reported: (readonly Round[])[];
   /** The highest round that each linked member reported, also if it cannot supply the blocks. */
   readonly #highest: Round[];
-  /** A member may have more blocks. While this is false, turns skip the comparison. */
+  /** A member may have more blocks. While this is false, iterations skip the comparison. */
   #isBehind = false;
   #source: AuthorIndex | undefined;
   /** The position at which the source continues in its log; 0 for the first needed block. */
@@ -47,7 +48,7 @@ export class CatchUp {
   #heardAt: Millis = 0;
   #parts = 1;
   /** When the turn of the source began or continued, `acceptedBytes` of the core at that time, and when the turn ends. */
-  #turn = { at: 0, bytes: 0, endsAt: 0 };
+  #iterate = { at: 0, bytes: 0, endsAt: 0 };
   /** By source: the rest of its interrupted turn. */
   readonly #interrupted = new Map<AuthorIndex, { readonly position: number; readonly leftMs: Millis }>();
   #lastSource = -1;
@@ -78,12 +79,12 @@ export class CatchUp {
 
   /** The number of rounds by which an honest member is ahead of this replica. */
   get roundsBehind(): Round {
-    const { committee, dag, log } = this.#core;
+    const { committee, dag, committer } = this.#core;
     const reported = this.#highest.map((round, member) => ({ round, member }));
     let stake = 0;
     for (const { member, round } of reported.toSorted((a, b) => b.round - a.round)) {
       stake += committee.stakes[member]!;
-      if (stake >= honestStake(committee.thresholds)) return Math.max(0, round - Math.max(dag.top, log.horizon));
+      if (stake >= honestStake(committee.thresholds)) return Math.max(0, round - Math.max(dag.top, committer.horizon));
     }
     return 0;
   }
@@ -100,7 +101,7 @@ export class CatchUp {
     return member === this.#source;
   }
 
-  /** Takes the `END` of the source's answer. */
+  /** Takes the `SYNC_DONE` of the source's answer. */
   ended(from: AuthorIndex, outcome: Outcome, position: number, now: Millis): void {
     // A slow source may have been asked twice. To continue both answers would double the traffic.
     if (outcome === MORE && position > 0 && position <= this.#position) return;
@@ -108,7 +109,8 @@ export class CatchUp {
     this.#position = position;
     const isFast = outcome === MORE && now - this.#askedAt < ANSWER_MS;
     this.#parts = isFast ? Math.min(PARTS_MAX, 2 * this.#parts) : Math.ceil(this.#parts / 2);
-    if (outcome === GONE) this.#forgotten.set(from, { index: this.#core.log.point.index, round: this.#highest[from]! });
+    if (outcome === GONE)
+      this.#forgotten.set(from, { index: this.#core.committer.point.index, round: this.#highest[from]! });
     if (outcome === MORE && (position > 0 || this.#rounds().some((round, author) => round > this.#asked[author]!)))
       this.#ask(from, now);
     else {
@@ -133,22 +135,22 @@ export class CatchUp {
    */
   needsState(now: Millis): boolean {
     if (this.#forgotten.size === 0) return false;
-    const { committee, pace } = this.#core;
+    const { committee, pacemaker } = this.#core;
     const hasForgotten = (member: AuthorIndex) => this.#hasForgotten(member);
     let stake = 0;
     for (const member of this.#forgotten.keys()) if (hasForgotten(member)) stake += committee.stakes[member]!;
     if (stake < honestStake(committee.thresholds)) return false;
     if (now >= this.#replayUntil) return true;
     // A keeper counts before its next report too: its last `GONE` has removed it from the sources.
-    if (this.#keepers.some((keeper) => pace.linked[keeper] && !hasForgotten(keeper))) return false;
+    if (this.#keepers.some((keeper) => pacemaker.linked[keeper] && !hasForgotten(keeper))) return false;
     return this.#sources().every(hasForgotten);
   }
 
   /** A later commit alone does not void a `GONE`: a Byzantine member could supply a few old blocks after each one. */
   #hasForgotten(member: AuthorIndex): boolean {
-    const { dag, log } = this.#core;
+    const { dag, committer } = this.#core;
     const gone = this.#forgotten.get(member);
-    return gone !== undefined && (gone.index === log.point.index || dag.top < gone.round);
+    return gone !== undefined && (gone.index === committer.point.index || dag.top < gone.round);
   }
 
   /** Call it for each received block. A block from the source restarts the timeout. */
@@ -157,7 +159,7 @@ export class CatchUp {
   }
 
   run(now: Millis): void {
-    const { farAhead, missing } = this.#core.intake;
+    const { farAhead, missing } = this.#core.blockManager;
     this.wakeAt = Number.POSITIVE_INFINITY;
     if (this.#source === undefined && !this.#isBehind && missing.size === 0 && farAhead === undefined) return;
     if (this.#source !== undefined && now >= this.#dueAt) this.#leaveSource(this.#source, now);
@@ -175,14 +177,14 @@ export class CatchUp {
       const { leftMs, position } = this.#interrupted.get(source) ?? { leftMs: TURN_MS, position: 0 };
       this.#interrupted.delete(source);
       this.#position = position;
-      this.#turn = { at: now, bytes: this.#core.acceptedBytes, endsAt: now + leftMs };
+      this.#iterate = { at: now, bytes: this.#core.acceptedBytes, endsAt: now + leftMs };
       this.#ask(source, now);
     }
     this.wakeAt = this.#dueAt;
   }
 
   #leaveSource(source: AuthorIndex, now: Millis): void {
-    const { endsAt } = this.#turn;
+    const { endsAt } = this.#iterate;
     if (now < Math.min(this.#heardAt + TIMEOUT_MS, endsAt)) this.interrupt(source, endsAt - now);
     this.#source = undefined;
   }
@@ -193,19 +195,21 @@ export class CatchUp {
 
   /** When the replica leaves the source, unless more blocks arrive. */
   get #dueAt(): Millis {
-    return Math.min(this.#heardAt + TIMEOUT_MS, this.#turn.endsAt, this.#turn.at + this.earnedMs);
+    return Math.min(this.#heardAt + TIMEOUT_MS, this.#iterate.endsAt, this.#iterate.at + this.earnedMs);
   }
 
   get earnedMs(): Millis {
     const { acceptedBytes, committee } = this.#core;
-    return committee.fault.byzantine === 0 ? TURN_MS : UNEARNED_MS + (acceptedBytes - this.#turn.bytes) / BYTES_PER_MS;
+    return committee.fault.byzantine === 0
+      ? TURN_MS
+      : UNEARNED_MS + (acceptedBytes - this.#iterate.bytes) / BYTES_PER_MS;
   }
 
   #ask(member: AuthorIndex, now: Millis): void {
     this.#source = member;
     this.#lastSource = member;
     this.#askedAt = this.#heardAt = now;
-    this.#core.intake.farAhead = undefined;
+    this.#core.blockManager.farAhead = undefined;
     this.#asked = this.#rounds();
     this.#send(member, { kind: WANT, rounds: this.#asked, position: this.#position, parts: this.#parts });
   }
@@ -215,10 +219,11 @@ export class CatchUp {
    * `recovered` can leave out an older one, so a block below the newest one may be missing.
    */
   #rounds(): Round[] {
-    const { committee, dag, intake, log } = this.#core;
+    const { committee, dag, blockManager, committer } = this.#core;
     const rounds = committee.members.map((_, author) => dag.headRound(author));
-    for (const { author, round } of intake.missing.values()) rounds[author] = Math.min(rounds[author]!, round - 1);
-    return rounds.map((round) => Math.max(round, log.horizon));
+    for (const { author, round } of blockManager.missing.values())
+      rounds[author] = Math.min(rounds[author]!, round - 1);
+    return rounds.map((round) => Math.max(round, committer.horizon));
   }
 
   /** Chooses the sources in round-robin order. */
@@ -229,12 +234,12 @@ export class CatchUp {
 
   /** The linked members that have blocks which this replica lacks. */
   #sources(): readonly AuthorIndex[] {
-    const { dag, intake, pace } = this.#core;
+    const { dag, blockManager, pacemaker } = this.#core;
     const own = this.#rounds();
     const ahead = this.#reported.map((rounds) => rounds.some((round, author) => round > own[author]!));
     // If a missing block is above `dag.tip`, its holder is at least a round ahead.
-    for (const { holder, round } of intake.missing.values()) if (round > dag.tip) ahead[holder] = true;
-    if (intake.farAhead !== undefined) ahead[intake.farAhead] = true;
-    return [...ahead.keys()].filter((member) => ahead[member] && pace.linked[member]);
+    for (const { holder, round } of blockManager.missing.values()) if (round > dag.tip) ahead[holder] = true;
+    if (blockManager.farAhead !== undefined) ahead[blockManager.farAhead] = true;
+    return [...ahead.keys()].filter((member) => ahead[member] && pacemaker.linked[member]);
   }
 }

@@ -1,8 +1,9 @@
 // Fetches single missing blocks: first from a member that has the block, then from the other members in turn.
 import type { AuthorIndex, BlockRef, Millis } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
-import type { MissingBlock } from "../dag/intake.ts";
-import { FETCH, type Message } from "../messages.ts";
+import type { MissingBlock } from "../dag/block-manager.ts";
+import { FETCH } from "../frame-kinds.ts";
+import { type Message } from "../messages.ts";
 
 interface Attempt {
   count: number;
@@ -26,15 +27,15 @@ export class Fetcher {
 
   run(now: Millis): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
-    const { dag, intake, pace } = this.#core;
-    if (intake.missing.size === 0) {
+    const { dag, blockManager, pacemaker } = this.#core;
+    if (blockManager.missing.size === 0) {
       if (this.#attempts.size > 0) this.#attempts.clear();
       return;
     }
     // Most missing blocks are in transit, because authors send their blocks to all members.
-    const patience = 2 + 2 * pace.messageMs;
+    const patience = 2 + 2 * pacemaker.messageMs;
     const requests = new Map<AuthorIndex, BlockRef[]>();
-    const isMissing = new Set(intake.missing.values());
+    const isMissing = new Set(blockManager.missing.values());
     for (const missing of this.#attempts.keys()) if (!isMissing.has(missing)) this.#attempts.delete(missing);
     for (const missing of isMissing) {
       // The block's parents are missing too. `CatchUp` fetches whole rounds.
@@ -59,7 +60,7 @@ export class Fetcher {
 
   /** Never the same member twice in a row while another one is linked. */
   #peerFor({ author, holder }: MissingBlock, attempt: number): AuthorIndex | undefined {
-    const { linked } = this.#core.pace;
+    const { linked } = this.#core.pacemaker;
     const others = [...linked.keys()].filter((member) => member !== holder && member !== author);
     const order = [...new Set([holder, author, ...others])].filter((member) => linked[member]);
     return order[attempt % order.length];

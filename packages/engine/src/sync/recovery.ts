@@ -19,13 +19,15 @@
 //
 // In Byzantine mode, the replica skips one more round. It cannot sign some proposals up to round M + 2. Their authors
 // withdraw them, and then need a parent quorum in round M + 3.
+
 import type { AuthorIndex, Millis, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
-import { type Message, RECOVERY_REQUEST } from "../messages.ts";
-import type { Log } from "../ports.ts";
+import { RECOVERY_REQUEST } from "../frame-kinds.ts";
+import { type Message } from "../messages.ts";
+import type { BlockLog } from "../ports.ts";
+import { RECOVERY_RECORD } from "../record-kinds.ts";
 
-/** First byte of a record of the recovery. The second byte is `BEGUN` or `ENDED`. */
-export const RECOVERY_KIND = 33;
+/** The second byte of a record of the recovery. */
 const BEGUN = 1;
 const ENDED = 0;
 
@@ -52,7 +54,7 @@ const BYZANTINE_MARGIN = 4;
 
 export class Recovery {
   readonly #core: EpochCore;
-  readonly #log: Log;
+  readonly #blockLog: BlockLog;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #known: (lastRound: Round) => void;
   #state: State = { kind: "none" };
@@ -67,12 +69,12 @@ export class Recovery {
   /** `known` is called with the highest round that this member can have taken part in. */
   constructor(
     core: EpochCore,
-    log: Log,
+    blockLog: BlockLog,
     send: (to: AuthorIndex, message: Message) => void,
     known: (lastRound: Round) => void,
   ) {
     this.#core = core;
-    this.#log = log;
+    this.#blockLog = blockLog;
     this.#send = send;
     this.#known = known;
   }
@@ -97,7 +99,7 @@ export class Recovery {
   begin(): void {
     this.#write(BEGUN, 1);
     this.#becomeAsking();
-    this.#core.mark("recovery-started", {});
+    this.#core.trace("recovery-started", {});
   }
 
   /** Takes a record of the recovery from the log. */
@@ -109,7 +111,7 @@ export class Recovery {
   resume(): void {
     if (this.isActive || !this.#isBegunInLog) return;
     this.#becomeAsking();
-    this.#core.mark("recovery-resumed", {});
+    this.#core.trace("recovery-resumed", {});
   }
 
   /** Appends `BEGUN` again, because the log will delete the records up to this round. */
@@ -149,7 +151,7 @@ export class Recovery {
     } else if (state.kind === "writing" && this.#core.own.durableRound >= state.round) this.#end(state.round);
     if (!this.isActive || now < this.#askAt) return;
     this.#askAt = now + RESEND_MS;
-    for (const [member, isLinked] of this.#core.pace.linked.entries())
+    for (const [member, isLinked] of this.#core.pacemaker.linked.entries())
       if (isLinked) this.#send(member, { kind: RECOVERY_REQUEST, needsRounds: this.#state.kind !== "asking" });
   }
 
@@ -164,7 +166,7 @@ export class Recovery {
     this.#askAt = 0;
     this.#known(highest + 1);
     this.#core.own.becomeBroken(round);
-    this.#core.mark("recovery-rejoining", { round });
+    this.#core.trace("recovery-rejoining", { round });
   }
 
   #becomeWriting(): void {
@@ -175,18 +177,18 @@ export class Recovery {
 
   #end(round: Round): void {
     this.#state = { kind: "none" };
-    this.#core.mark("recovery-ended", { round });
+    this.#core.trace("recovery-ended", { round });
   }
 
   #write(state: typeof BEGUN | typeof ENDED, round: Round): void {
     this.#isBegunInLog = state === BEGUN;
-    this.#log.append(round, Uint8Array.of(RECOVERY_KIND, state));
+    this.#blockLog.append(round, Uint8Array.of(RECOVERY_RECORD, state));
   }
 
   /** The highest own round of the repliers; undefined until all blocks that enough repliers reported have arrived. */
   #highestRound(replies: ReadonlyMap<AuthorIndex, Reply>): Round | undefined {
-    const { committee, dag, log } = this.#core;
-    const isHere = (round: Round, author: AuthorIndex) => round <= Math.max(dag.headRound(author), log.horizon);
+    const { committee, dag, committer } = this.#core;
+    const isHere = (round: Round, author: AuthorIndex) => round <= Math.max(dag.headRound(author), committer.horizon);
     let stake = 0;
     let highest = 0;
     for (const [member, { round, rounds }] of replies) {
@@ -194,6 +196,6 @@ export class Recovery {
       stake += committee.stakes[member]!;
       highest = Math.max(highest, round);
     }
-    return stake >= committee.thresholds.overlap ? highest : undefined;
+    return stake >= committee.thresholds.readQuorum ? highest : undefined;
   }
 }

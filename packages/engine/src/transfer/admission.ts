@@ -8,7 +8,7 @@ const TURNS_MAX = 16;
 /** No other peer ends a turn within this time, plus the time for the bytes that the present lease has read. */
 const TURN_MS: Millis = 30_000;
 const BYTES_PER_MS = 100;
-/** A peer waits for so long after its last request. A receiver repeats its request earlier. */
+/** A peer waits for this long after its last request. A receiver repeats its request earlier. */
 const WAIT_MS: Millis = 15_000;
 
 interface AdmissionPorts {

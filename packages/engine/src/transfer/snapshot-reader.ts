@@ -2,14 +2,10 @@
 //
 // A range begins at a key and not at an offset. So a source needs no index to find it, and an older state has the same bytes there
 // unless an entry of the range has changed.
-import { concatBytes, equalBytes, invariant, Reader } from "@quorate/core";
-import type { StateSnapshot } from "../ports.ts";
 
-/** The byte `skip` of the first entry whose key is not below `key`. */
-export interface Place {
-  readonly key: Uint8Array;
-  readonly skip: number;
-}
+import { concatBytes, equalBytes, invariant, Reader } from "@quorate/core";
+import { type Place } from "../epochs/frames.ts";
+import type { StateSnapshot } from "../ports.ts";
 
 const NO_BYTES = new Uint8Array(0);
 export const FIRST_PLACE: Place = { key: NO_BYTES, skip: 0 };

@@ -6,20 +6,18 @@
 // Each source answers its requests in order, so the answers name no place.
 import { equalBytes, type MemberNumber, type Millis, toHex } from "@quorate/core";
 import {
-  CHUNK_REQUEST,
-  type CHUNKS,
   encodeFrame,
   type Frame,
   type FrameOf,
-  PAGE,
-  PAGE_REQUEST,
+  type Place,
   REQUESTED_BYTES_MAX,
   REQUESTS_MAX,
 } from "../epochs/frames.ts";
-import type { MarkListener } from "../marks.ts";
+import { CHUNK_REQUEST, type CHUNKS, PAGE, PAGE_REQUEST } from "../frame-kinds.ts";
 import type { Loop, StateRestore, StateSnapshot } from "../ports.ts";
 import type { Keys, TransferStatus } from "../supervisor-interface.ts";
-import { FIRST_PLACE, type Place, SnapshotReader } from "./snapshot-reader.ts";
+import type { Tracer } from "../trace-events.ts";
+import { FIRST_PLACE, SnapshotReader } from "./snapshot-reader.ts";
 import type { Target } from "./target-search.ts";
 
 /** Chunks that are requested, or that wait in memory for an earlier one. */
@@ -31,7 +29,7 @@ const WINDOW_BYTES_MAX = 8 * 1024 * 1024;
 /** Another source is asked too after this time, or after three times its own time for an answer. */
 const LATE_MS_MIN: Millis = 250;
 const PAGE_LATE_MS: Millis = 1000;
-/** A turn hashes and writes chunks for at most this time. */
+/** An iteration hashes and writes chunks for at most this time. */
 const WORK_MS_MAX: Millis = 10;
 
 export type Supply = FrameOf<typeof PAGE | typeof CHUNKS>;
@@ -39,7 +37,7 @@ export type Supply = FrameOf<typeof PAGE | typeof CHUNKS>;
 export interface CopyPorts {
   readonly keys: Keys;
   readonly loop: Loop;
-  readonly mark: MarkListener;
+  readonly trace: Tracer;
   isBarred(source: MemberNumber): boolean;
   send(to: MemberNumber, frame: Frame): void;
 }
@@ -50,7 +48,7 @@ export interface CopyOptions {
   /** States on the own disk that may have some of the chunks. */
   readonly locals: readonly StateSnapshot[];
   readonly chunkBytes: number;
-  /** A source is dropped if it owes an answer for so long. */
+  /** A source is dropped if it owes an answer for this long. */
   readonly silenceMs: Millis;
   /** Whether the word of these sources proves a page. */
   proves(sources: readonly MemberNumber[]): boolean;
@@ -237,8 +235,8 @@ export class StateCopy {
     return page === undefined ? Number.POSITIVE_INFINITY : pageAskedAt + this.options.silenceMs;
   }
 
-  #drop(source: Source, mark: "snapshot-refused" | "snapshot-source-lost"): void {
-    this.#ports.mark(mark, { member: source.number, commit: this.options.target.claim.last });
+  #drop(source: Source, event: "snapshot-refused" | "snapshot-source-lost"): void {
+    this.#ports.trace(event, { member: source.number, commit: this.options.target.claim.last });
     this.#forgetRequests(source);
     this.#sources = this.#sources.filter((other) => other !== source);
   }

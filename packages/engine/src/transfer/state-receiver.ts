@@ -5,8 +5,9 @@
 //
 // The old state stays in use until the new one is complete. A false, slow or silent source costs only time.
 import type { MemberNumber, Millis } from "@quorate/core";
-import { CHUNKS, type Claim, NO_TARGET, PAGE, PROGRESS } from "../epochs/frames.ts";
+import { type Claim } from "../epochs/frames.ts";
 import type { History } from "../epochs/history.ts";
+import { CHUNKS, NO_TARGET, PAGE, PROGRESS } from "../frame-kinds.ts";
 import type { Tuning } from "../options.ts";
 import type { StateSnapshot, Ticket } from "../ports.ts";
 import type { SnapshotProblem, SupervisedMachine, TransferStatus } from "../supervisor-interface.ts";
@@ -21,7 +22,7 @@ const DOUBTFUL_MS: Millis = 10_000;
 /** The pause after a copy that the machine has refused. The own disk may be full. */
 const PAUSE_MS: Millis = 1000;
 export const REPORT_EVERY_MS: Millis = 1000;
-/** If the replica needs no state for so long after its start, it deletes the part that an earlier start has copied. */
+/** If the replica needs no state for this long after its start, it deletes the part that an earlier start has copied. */
 const LEFTOVER_MS: Millis = 30_000;
 
 interface ReceiverPorts<T extends Ticket> extends SearchPorts, CopyPorts {
@@ -127,7 +128,7 @@ export class StateReceiver<T extends Ticket> {
       this.wakeAt = now;
       return undefined;
     }
-    if (target.epoch === this.#ports.ends.epoch) this.#search.askOthers();
+    if (target.epoch === this.#ports.epochs.epoch) this.#search.askOthers();
     const isLate = this.#point === undefined && this.isLate(copy, now);
     const progress = this.#advance(copy, isLate, now);
     if (progress === "syncing") return undefined;
@@ -143,7 +144,7 @@ export class StateReceiver<T extends Ticket> {
     if (progress === "stuck") restore.abort();
     else if (restore.finish(target.claim.last, target.claim.digest)) {
       const tookMs = now - copy.startedAt;
-      this.#ports.mark("snapshot-copied", { ...facts, tookMs: Math.round(tookMs) });
+      this.#ports.trace("snapshot-copied", { ...facts, tookMs: Math.round(tookMs) });
       this.#search.end(copy.sources);
       this.#search.narrow();
       this.#failures = 0;
@@ -152,7 +153,7 @@ export class StateReceiver<T extends Ticket> {
       this.stop(now);
       return { ...target, sources: copy.sources, tookMs };
     }
-    this.#ports.mark("snapshot-abandoned", { ...facts, sources: copy.sources.join() });
+    this.#ports.trace("snapshot-abandoned", { ...facts, sources: copy.sources.join() });
     this.#search.end();
     this.#search.widen();
     this.#search.suspect(target.sources.filter((member) => !copy.sources.includes(member)));
@@ -190,24 +191,24 @@ export class StateReceiver<T extends Ticket> {
 
   /** The newest epoch counts, because a source may have become Byzantine since the choice of the target. */
   isLate({ sources, startedAt }: StateCopy, now: Millis): boolean {
-    if (this.#search.isHonest(this.#ports.ends.epoch, sources)) this.#doubtfulUntil = undefined;
+    if (this.#search.isHonest(this.#ports.epochs.epoch, sources)) this.#doubtfulUntil = undefined;
     else this.#doubtfulUntil ??= now + Math.max(this.#doubtfulMs, now - startedAt);
     return now >= (this.#doubtfulUntil ?? Number.POSITIVE_INFINITY);
   }
 
   #begin(now: Millis, need: Need): StateCopy | undefined {
-    const { history, machine, mark, tuning } = this.#ports;
+    const { history, machine, trace, tuning } = this.#ports;
     const target = this.#search.run(now, need);
     if (target === undefined) return undefined;
     let { sources } = target;
-    // The new members may be too few to prove a manifest, or the one that failed. The End still proves the whole state.
+    // The new members may be too few to prove a manifest, or the one that failed. The epoch certificate still proves the whole state.
     const mayLackProof = this.#failures > 0 || !this.#search.isHonest(target.epoch, sources);
-    const isSingle = (this.#isSingle = target.isEndState && mayLackProof && !this.#search.hasHonestOffers);
+    const isSingle = (this.#isSingle = target.isCertifiedState && mayLackProof && !this.#search.hasHonestOffers);
     if (isSingle) {
       this.#lastSingle = sources.find((member) => member > this.#lastSingle) ?? sources[0]!;
       sources = [this.#lastSingle];
     }
-    mark("snapshot-chosen", {
+    trace("snapshot-chosen", {
       commit: target.claim.last,
       sources: sources.join(),
       manifest: isSingle ? "unproven" : "proven",

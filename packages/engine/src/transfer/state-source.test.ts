@@ -1,15 +1,7 @@
 import { Writer } from "@quorate/core";
 import { expect, it } from "vitest";
-import {
-  CHOICE,
-  CHUNK_REQUEST,
-  type Frame,
-  NO_TARGET,
-  PINS_MAX,
-  PROGRESS,
-  TARGET,
-  TARGET_REQUEST,
-} from "../epochs/frames.ts";
+import { type Frame, PINS_MAX } from "../epochs/frames.ts";
+import { CHOICE, CHUNK_REQUEST, NO_TARGET, PROGRESS, TARGET, TARGET_REQUEST } from "../frame-kinds.ts";
 import type { TransferStatus } from "../supervisor-interface.ts";
 import { type StateRequest, StateSource } from "./state-source.ts";
 
@@ -26,7 +18,7 @@ function sourceOf(
   for (const part of [KEY, new Uint8Array(8 * 2 ** 20)]) entry.sized(part);
   const pieces = [entry.finish()];
   return new StateSource({
-    ends: { epoch: { epoch: 0, start: 0, members: [] } },
+    epochs: { epoch: { epoch: 0, start: 0, members: [] } },
     history: Object.assign(state, {
       appliedAt: -1,
       stateClaim: () => ({ first: 0, last: state.index, bytes: 0, digest: "", point: KEY }),
@@ -36,7 +28,7 @@ function sourceOf(
     loop: { now: () => 0 },
     keys: { cluster: "00", hash: () => KEY },
     at() {},
-    mark() {},
+    trace() {},
     mayServe: () => true,
     send,
     sign: () => KEY,

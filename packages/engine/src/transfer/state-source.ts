@@ -11,44 +11,47 @@ import type { CommitIndex, MemberNumber, Millis } from "@quorate/core";
 import { TimeBudget } from "../budget.ts";
 import type { CollectorPorts } from "../epochs/attestations.ts";
 import {
-  CHOICE,
-  CHUNK_REQUEST,
-  CHUNKS,
   type Claim,
   type FrameOf,
   type ListedChunk,
-  NO_TARGET,
-  PAGE,
   PAGE_CHUNKS,
-  type PAGE_REQUEST,
   PINS_MAX,
-  PROGRESS,
-  RELEASE,
+  type Place,
   REQUESTS_MAX,
-  TARGET,
-  TARGET_REQUEST,
 } from "../epochs/frames.ts";
 import type { EpochPoint, History } from "../epochs/history.ts";
-import type { MarkListener } from "../marks.ts";
+import {
+  CHOICE,
+  CHUNK_REQUEST,
+  CHUNKS,
+  NO_TARGET,
+  PAGE,
+  type PAGE_REQUEST,
+  PROGRESS,
+  RELEASE,
+  TARGET,
+  TARGET_REQUEST,
+} from "../frame-kinds.ts";
 import type { Tuning } from "../options.ts";
 import type { Loop, StateSnapshot, Ticket } from "../ports.ts";
 import type { SupervisedMachine, TransferStatus } from "../supervisor-interface.ts";
 import { replayMs } from "../sync/catch-up.ts";
+import type { Tracer } from "../trace-events.ts";
 import { Admission } from "./admission.ts";
-import { FIRST_PLACE, isBefore, type Place, SnapshotReader } from "./snapshot-reader.ts";
+import { FIRST_PLACE, isBefore, SnapshotReader } from "./snapshot-reader.ts";
 import { REPORT_EVERY_MS } from "./state-receiver.ts";
-import { isEndState, targetStatement } from "./target-search.ts";
+import { isCertifiedState, targetStatement } from "./target-search.ts";
 
 /** A receiver gets two snapshots in a second, and four at once. */
 const SNAPSHOT_EVERY_MS: Millis = 500;
 const SNAPSHOT_BURST_MS: Millis = 1500;
 const RESUMPTIONS_MAX = 2;
-/** A lease keeps its snapshot for at most so long, plus a millisecond for each byte of progress that the source has read. */
+/** A lease keeps its snapshot for at most this long, plus a millisecond for each byte of progress that the source has read. */
 const UNPAID_MS_MAX: Millis = 3_600_000;
-/** A turn scans about so many bytes. Against the rate, they count a quarter. */
+/** An iteration scans about this many bytes. Against the rate, they count a quarter. */
 const SCAN_BYTES = 1024 * 1024;
 const SCAN_WEIGHT = 0.25;
-/** Each request counts as at least so many bytes. */
+/** Each request counts as at least this many bytes. */
 const REQUEST_BYTES_MIN = 4096;
 /** The share of its time that a source spends on all receivers together. */
 const SHARE = 1 / 2;
@@ -93,7 +96,7 @@ interface Lease {
   /** The bytes that the source has read for the first time. */
   readBytes: number;
   resumptions: number;
-  /** The lease ends when the log has grown to so many bytes. */
+  /** The lease ends when the log has grown to this many bytes. */
   logBytesMax: number;
   /** Undefined after the release. */
   opened: Opened | undefined;
@@ -103,7 +106,7 @@ interface SourcePorts<T extends Ticket> extends CollectorPorts {
   readonly history: History<T>;
   readonly loop: Loop;
   readonly machine: SupervisedMachine<T>;
-  readonly mark: MarkListener;
+  readonly trace: Tracer;
   readonly tuning: Tuning;
   /** The position of the present state; undefined without a runtime. */
   at(): EpochPoint | undefined;
@@ -178,13 +181,13 @@ export class StateSource<T extends Ticket> {
 
   /** Call it after each flush. The store cannot use the space of replaced entries again while a snapshot is open. */
   flushed(): void {
-    const { machine, mark } = this.#ports;
+    const { machine, trace } = this.#ports;
     if (!machine.outgrowsDisk()) return;
     const open = [...this.#leases].filter(([, { opened }]) => opened !== undefined);
     const [oldest] = open.sort(([, left], [, right]) => left.openedAt - right.openedAt);
     if (oldest === undefined) return;
     const [peer, { claim }] = oldest;
-    mark("snapshot-expired", { member: peer, commit: claim.last });
+    trace("snapshot-expired", { member: peer, commit: claim.last });
     this.#revoke(peer);
   }
 
@@ -226,8 +229,8 @@ export class StateSource<T extends Ticket> {
 
   /** A member cannot use a state without its commit point. After a start, the point exists only when the runtime has read the log. */
   awaitsPoint(peer: MemberNumber): boolean {
-    const { at, ends, history } = this.#ports;
-    return this.#isMember(peer) && history.index > ends.epoch.start && at() === undefined;
+    const { at, epochs, history } = this.#ports;
+    return this.#isMember(peer) && history.index > epochs.epoch.start && at() === undefined;
   }
 
   #lastOffered(peer: MemberNumber): CommitIndex {
@@ -246,14 +249,14 @@ export class StateSource<T extends Ticket> {
   }
 
   #isMember(peer: MemberNumber): boolean {
-    return this.#ports.ends.epoch.members.some(({ number }) => number === peer);
+    return this.#ports.epochs.epoch.members.some(({ number }) => number === peer);
   }
 
   #expire(now: Millis): void {
-    const { mark, mayServe, send } = this.#ports;
+    const { trace, mayServe, send } = this.#ports;
     for (const [peer, lease] of this.#leases) {
       const isOverBudget = this.logBytes > lease.logBytesMax;
-      if (isOverBudget) mark("snapshot-expired", { member: peer, commit: lease.claim.last });
+      if (isOverBudget) trace("snapshot-expired", { member: peer, commit: lease.claim.last });
       if (now < lease.until && !isOverBudget && mayServe(peer)) continue;
       if (hasRequests(lease) || this.#waiting.has(peer)) send(peer, { kind: NO_TARGET, id: lease.id });
       this.#end(peer);
@@ -303,7 +306,7 @@ export class StateSource<T extends Ticket> {
   }
 
   #takeRequest(peer: MemberNumber, request: FrameOf<typeof TARGET_REQUEST>, now: Millis): void {
-    const { ends, history, mayServe, send } = this.#ports;
+    const { epochs, history, mayServe, send } = this.#ports;
     const { id, indexMin, resumes } = request;
     const held = this.#leases.get(peer);
     // The receiver repeats a request whose offers it still needs.
@@ -312,7 +315,7 @@ export class StateSource<T extends Ticket> {
       return;
     }
     this.#waiting.delete(peer);
-    if (resumes && held?.opened !== undefined && held.epoch === ends.epoch.epoch && held.claim.last >= indexMin) {
+    if (resumes && held?.opened !== undefined && held.epoch === epochs.epoch.epoch && held.claim.last >= indexMin) {
       held.id = id;
       this.#stopOffering(peer, held);
       forgetRequests(held.opened);
@@ -322,16 +325,16 @@ export class StateSource<T extends Ticket> {
       return;
     }
     this.#end(peer);
-    if (mayServe(peer) && history.index >= Math.max(indexMin, ends.epoch.start)) this.#waiting.set(peer, request);
+    if (mayServe(peer) && history.index >= Math.max(indexMin, epochs.epoch.start)) this.#waiting.set(peer, request);
     else send(peer, { kind: NO_TARGET, id });
   }
 
   /** Returns whether this replica may vouch for the state, and has offered it. */
   #offer(peer: MemberNumber, id: number, claim: Claim, isHeld: boolean, now: Millis): boolean {
-    const { ends, keys, mayServe, send, sign } = this.#ports;
-    const isOfEpoch = claim.last > ends.epoch.start;
-    const signature = isOfEpoch ? sign(targetStatement(keys, ends.epoch.epoch, claim, id)) : undefined;
-    const mayOffer = mayServe(peer) && (signature !== undefined || isEndState(ends, claim));
+    const { epochs, keys, mayServe, send, sign } = this.#ports;
+    const isOfEpoch = claim.last > epochs.epoch.start;
+    const signature = isOfEpoch ? sign(targetStatement(keys, epochs.epoch.epoch, claim, id)) : undefined;
+    const mayOffer = mayServe(peer) && (signature !== undefined || isCertifiedState(epochs, claim));
     const isOffered = mayOffer && (isHeld || this.#isMember(peer) || this.#admission.admits(peer, now));
     if (isOffered) send(peer, { kind: TARGET, id, claim, isHeld, signature: signature ?? NO_BYTES });
     return isOffered;
@@ -339,8 +342,8 @@ export class StateSource<T extends Ticket> {
 
   /** Offers the present state, and keeps a snapshot of it. */
   #pin(peer: MemberNumber, { id }: FrameOf<typeof TARGET_REQUEST>, at: EpochPoint | undefined, now: Millis): void {
-    const { ends, history, machine, mark, send, tuning } = this.#ports;
-    const { epoch, start } = ends.epoch;
+    const { epochs, history, machine, trace, send, tuning } = this.#ports;
+    const { epoch, start } = epochs.epoch;
     const lease = this.#leases.get(peer);
     const earliest = now - SNAPSHOT_BURST_MS;
     this.#allowedAt.set(peer, Math.max(earliest, this.#allowedAt.get(peer) ?? earliest) + SNAPSHOT_EVERY_MS);
@@ -352,7 +355,7 @@ export class StateSource<T extends Ticket> {
       return;
     }
     const snapshot = machine.snapshot();
-    mark("snapshot-served", { member: peer, commit: claim.last });
+    trace("snapshot-served", { member: peer, commit: claim.last });
     if (!this.offersAgain) this.#waiting.delete(peer);
     if (lease !== undefined) {
       if (lease.later.push({ claim, snapshot }) === PINS_MAX) lease.later.shift()!.snapshot.close();

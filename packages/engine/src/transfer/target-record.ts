@@ -4,16 +4,16 @@
 // point, so a restart derives it from the log. A restored state is durable at once, before a runtime can write its checkpoint.
 // So the replica first makes the point durable in this record. Otherwise a crash in between would leave a state that its own log
 // does not reach, and a cluster that needs this replica as a source could never commit again.
+
 import { type CommitIndex, concatBytes } from "@quorate/core";
 import type { Claim } from "../epochs/frames.ts";
 import { type EpochPoint, pointOf } from "../epochs/history.ts";
 import type { LogRecord } from "../ports.ts";
+import { TARGET_RECORD } from "../record-kinds.ts";
 
-const TARGET_KIND = 37;
+export const encodeTargetRecord = ({ point }: Claim): Uint8Array => concatBytes([Uint8Array.of(TARGET_RECORD), point]);
 
-export const encodeTargetRecord = ({ point }: Claim): Uint8Array => concatBytes([Uint8Array.of(TARGET_KIND), point]);
-
-export const isTargetRecord = ({ bytes }: LogRecord): boolean => bytes[0] === TARGET_KIND;
+export const isTargetRecord = ({ bytes }: LogRecord): boolean => bytes[0] === TARGET_RECORD;
 
 /** The commit point of the state with this index, if that state is a snapshot. */
 export function restoredPoint(records: readonly LogRecord[], index: CommitIndex): EpochPoint | undefined {

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
-import { CHOICE, type Frame, RELEASE, STEP_MAX, TARGET, TARGET_REQUEST } from "../epochs/frames.ts";
+import { type Frame, STEP_MAX } from "../epochs/frames.ts";
+import { CHOICE, RELEASE, TARGET, TARGET_REQUEST } from "../frame-kinds.ts";
 import { type SearchPorts, TargetSearch } from "./target-search.ts";
 
 const [A, B, C] = [0, 1, 2];
@@ -11,9 +12,9 @@ function searchOf(suspects: readonly number[] = []) {
   const members = [A, B, C, 3].map((number) => ({ number, stake: 1, publicKey: BYTE }));
   const sent: (readonly [number, Frame])[] = [];
   const search = new TargetSearch({
-    ends: { epoch: { epoch: 0, start: 0, members, fault: { crash: 0, byzantine: 1 } } },
+    certificates: { epoch: { epoch: 0, start: 0, members, fault: { crash: 0, byzantine: 1 } } },
     keys: { hash: (bytes: Uint8Array) => bytes, verify: () => true },
-    mark() {},
+    trace() {},
     sources: () => [A, B, C],
     send: (to: number, frame: Frame) => sent.push([to, frame]),
   } as unknown as SearchPorts);

@@ -19,22 +19,11 @@ import {
   toHex,
 } from "@quorate/core";
 import { statementOf } from "../epochs/attestations.ts";
-import { type Ends, stakeOf } from "../epochs/ends.ts";
-import {
-  CHOICE,
-  type Claim,
-  type Frame,
-  type FrameOf,
-  NO_TARGET,
-  OFFERS_MAX,
-  RELEASE,
-  STEP_MAX,
-  STEP_MIN,
-  type TARGET,
-  TARGET_REQUEST,
-} from "../epochs/frames.ts";
-import type { MarkListener } from "../marks.ts";
+import { type EpochChain, stakeOf } from "../epochs/epoch-chain.ts";
+import { type Claim, type Frame, type FrameOf, OFFERS_MAX, STEP_MAX, STEP_MIN } from "../epochs/frames.ts";
+import { CHOICE, NO_TARGET, RELEASE, type TARGET, TARGET_REQUEST } from "../frame-kinds.ts";
 import type { Keys, SnapshotProblem } from "../supervisor-interface.ts";
+import type { Tracer } from "../trace-events.ts";
 
 /** A request without enough answers is repeated after this time. */
 const SILENCE_MS: Millis = 5000;
@@ -64,14 +53,14 @@ export interface Target {
   /** The newest epoch at the time of the choice. */
   readonly epoch: Epoch;
   readonly sources: readonly MemberNumber[];
-  /** The last End proves the digest, also if the sources have too little stake. */
-  readonly isEndState: boolean;
+  /** The last epoch certificate proves the digest, also if the sources have too little stake. */
+  readonly isCertifiedState: boolean;
 }
 
 export interface SearchPorts {
-  readonly ends: Ends;
+  readonly epochs: EpochChain;
   readonly keys: Keys;
-  readonly mark: MarkListener;
+  readonly trace: Tracer;
   /** The peers that may supply a state now, in ascending order. */
   sources(): readonly MemberNumber[];
   send(to: MemberNumber, frame: Frame): void;
@@ -106,8 +95,8 @@ export function targetStatement(keys: Keys, epoch: number, claim: Claim, id: num
   return concatBytes([encodeUtf8(`quorate target 1\0${id}\0`), statementOf(keys, epoch, claim)]);
 }
 
-export function isEndState({ last: end }: Ends, { digest, last, point }: Claim): boolean {
-  return point.length === 0 && end?.next.start === last && end.digest === digest;
+export function isCertifiedState({ last: certificate }: EpochChain, { digest, last, point }: Claim): boolean {
+  return point.length === 0 && certificate?.next.start === last && certificate.digest === digest;
 }
 
 export class TargetSearch {
@@ -146,7 +135,7 @@ export class TargetSearch {
   /** Call it until it returns a target. */
   run(now: Millis, need: Need): Target | undefined {
     this.wakeAt = Number.POSITIVE_INFINITY;
-    if (this.#request?.epoch !== this.#ports.ends.epoch) this.#begin(now, need);
+    if (this.#request?.epoch !== this.#ports.epochs.epoch) this.#begin(now, need);
     const request = this.#request;
     if (request === undefined) return undefined;
     this.askOthers();
@@ -266,11 +255,11 @@ export class TargetSearch {
   }
 
   #begin(now: Millis, { indexMin }: Need): void {
-    const { ends, mark, sources } = this.#ports;
+    const { epochs, trace, sources } = this.#ports;
     if (this.#request === undefined) {
       if (sources().length === 0) return;
       this.#beganAt = now;
-      mark("snapshot-requested", { commit: indexMin });
+      trace("snapshot-requested", { commit: indexMin });
     }
     const frame = {
       kind: TARGET_REQUEST,
@@ -281,7 +270,7 @@ export class TargetSearch {
     } as const;
     this.#request = {
       frame,
-      epoch: ends.epoch,
+      epoch: epochs.epoch,
       askedAt: now,
       answers: new Map(),
       checks: new Map(),
@@ -303,7 +292,7 @@ export class TargetSearch {
 
   #report(why: SnapshotProblem["why"], { indexMin }: Need, now: Millis): void {
     if (now < this.#beganAt + PROBLEM_MS) return;
-    if (why !== this.problem?.why) this.#ports.mark("snapshot-unavailable", { why, commit: indexMin });
+    if (why !== this.problem?.why) this.#ports.trace("snapshot-unavailable", { why, commit: indexMin });
     this.problem = { why, indexMin };
   }
 
@@ -312,20 +301,20 @@ export class TargetSearch {
     { claim, id, isHeld, signature }: FrameOf<typeof TARGET>,
     { epoch }: Request,
   ): Offer | "refused" {
-    const { ends, keys, mark } = this.#ports;
+    const { epochs, keys, trace } = this.#ports;
     const statement = targetStatement(keys, epoch.epoch, claim, id);
     const signer = epoch.members.find(({ number }) => number === from);
-    // A member that has missed the End may have a false state of the epoch before. So only the End proves such a state.
+    // A member that has missed the epoch certificate may have a false state of the epoch before. So only the epoch certificate proves such a state.
     const isSigned =
       signer !== undefined && claim.last > epoch.start && keys.verify(signer.publicKey, statement, signature);
-    if (isSigned || isEndState(ends, claim)) return { claim, name: toHex(statement), isHeld };
-    if (ends.epoch === epoch) mark("snapshot-refused", { member: from, commit: claim.last });
+    if (isSigned || isCertifiedState(epochs, claim)) return { claim, name: toHex(statement), isHeld };
+    if (epochs.epoch === epoch) trace("snapshot-refused", { member: from, commit: claim.last });
     return "refused";
   }
 
   #fitting({ answers }: Request, { indexMin, needsPoint }: Need): readonly Signed[] {
     const fits = ({ claim }: Offer): boolean =>
-      claim.last >= indexMin && (!needsPoint || claim.point.length > 0 || isEndState(this.#ports.ends, claim));
+      claim.last >= indexMin && (!needsPoint || claim.point.length > 0 || isCertifiedState(this.#ports.epochs, claim));
     return [...answers].flatMap(([member, offers]) =>
       offers === "refused" ? [] : offers.filter(fits).map((offer) => [member, offer] as const),
     );
@@ -337,10 +326,11 @@ export class TargetSearch {
    */
   #best({ epoch, frame }: Request, offers: readonly Signed[]): Offer | undefined {
     const held = offers.filter(([, { isHeld }]) => isHeld);
-    const isEndProof = ({ claim }: Offer): boolean => !this.hasHonestOffers && isEndState(this.#ports.ends, claim);
+    const needsCertificateAlone = ({ claim }: Offer): boolean =>
+      !this.hasHonestOffers && isCertifiedState(this.#ports.epochs, claim);
     const proven = offers
       .map(([, offer]) => offer)
-      .filter((offer) => this.isHonest(epoch, signersOf(offers, offer)) || isEndProof(offer))
+      .filter((offer) => this.isHonest(epoch, signersOf(offers, offer)) || needsCertificateAlone(offer))
       .sort((left, right) => right.claim.last - left.claim.last);
     return (
       proven.find((offer) => frame.resumes && this.isHonest(epoch, signersOf(held, offer))) ??
@@ -380,7 +370,7 @@ export class TargetSearch {
       claim: offer.claim,
       epoch: request.epoch,
       sources,
-      isEndState: isEndState(this.#ports.ends, offer.claim),
+      isCertifiedState: isCertifiedState(this.#ports.epochs, offer.claim),
     };
   }
 

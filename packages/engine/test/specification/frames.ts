@@ -27,9 +27,9 @@ type Samples<Item extends { readonly kind: number }, Kinds> = {
 };
 
 const MESSAGES: Samples<messages.Message, typeof messages> = {
-  HEADS: { ...clocks, rounds, majority: clocks, sentAt: 5, echo: 4, heldMs: 0.5, checkpoint: 200, digest },
+  HEADS: { ...clocks, rounds, majority: clocks, sentAt: 5, echo: 4, heldMs: 0.5, digestIndex: 200, digest },
   WANT: { rounds, position: 200, parts: 8 },
-  END: { outcome: messages.MORE, position: 200 },
+  SYNC_DONE: { outcome: messages.MORE, position: 200 },
   FETCH: { blocks: [ref] },
   FRONTIER_REQUEST: { id: 200 },
   FRONTIER: { id: 200, round: 300 },
@@ -41,8 +41,8 @@ const MESSAGES: Samples<messages.Message, typeof messages> = {
 
 const FRAMES: Samples<frames.Frame, typeof frames> = {
   POSITION: { epoch: 200, isRunning: true },
-  END_CERTIFICATE: { end: bytes },
-  END_SIGNATURE: { epoch: 200, signature },
+  EPOCH_CERTIFICATE: { certificate: bytes },
+  EPOCH_SIGNATURE: { epoch: 200, signature },
   FOLLOW: { id: 200, piece: 0, index: 300, until: 0, waits: false },
   OFFER: { ...attested, id: 200, later: [attested], isNewest: true, isLast: true, ageMs: 300 },
   NO_OFFER: { id: 200, isGone: true, ageMs: 300 },

@@ -3,25 +3,25 @@ import {
   type Committee,
   concatBytes,
   decodeCommand,
-  type End,
+  type EpochCertificate,
   encodeCommand,
-  encodeEnd,
+  encodeEpochCertificate,
   encodeGenesis,
   encodeUtf8,
   isRejection,
   toHex,
 } from "@quorate/core";
 import { type BlockSpec, createRng, type Rng } from "@quorate/sim";
-import { CertificateForm, encodeSignatures } from "../../src/byzantine/certificate.ts";
 import { type Block, headerBytesMax, NO_DIGEST, withSignatures, writeHeader } from "../../src/dag/block.ts";
+import { BlockManager } from "../../src/dag/block-manager.ts";
+import { CertificateForm, encodeSignatures } from "../../src/dag/certificate.ts";
 import { Dag } from "../../src/dag/dag.ts";
 import { decodeBlock } from "../../src/dag/decode-block.ts";
-import { Intake } from "../../src/dag/intake.ts";
 import { addMember, makeMask } from "../../src/dag/mask.ts";
 import { commandsOf } from "../../src/dag/payload.ts";
 import { DEFAULT_RULES, type Rules } from "../../src/options.ts";
 import type { EngineCommit } from "../../src/order/commit.ts";
-import { CommitLog } from "../../src/order/commit-log.ts";
+import { Committer } from "../../src/order/committer.ts";
 import { randomDag } from "../random-dag.ts";
 import { FIRST_TIME, Signers, signAs } from "./signers.ts";
 
@@ -43,7 +43,7 @@ export function makeGraph(seed: number, isByzantine: boolean, rounds: number) {
   const { forged, malformed } = writer.invalidAfter(specs.at(-1)!);
   return {
     genesis: toHex(encodeGenesis(genesis)),
-    ends: ends.map((end) => toHex(encodeEnd(end))),
+    ends: ends.map((end) => toHex(encodeEpochCertificate(end))),
     slotDrop,
     slotRegain,
     blocks: blocks.map(toHex),
@@ -58,10 +58,10 @@ const named = (cases: Cases) => Object.entries(cases).map(([reason, bytes]) => (
 function close(specs: BlockSpec[], { stakes }: Committee): BlockSpec[] {
   const [top, all] = [specs.at(-1)!.round, [...stakes.keys()]];
   for (let round = top + 1; round <= top + CLOSING_ROUNDS; round++) {
-    const strong = specs.filter((spec) => spec.round === round - 1).map(({ author }) => author);
+    const strongParents = specs.filter((spec) => spec.round === round - 1).map(({ author }) => author);
     for (const author of all) {
       const previous = specs.findLast((spec) => spec.author === author)?.round ?? 0;
-      specs.push({ author, round, previous, strong, same: all, hasCommands: false });
+      specs.push({ author, round, previous, strongParents, sameRoundVotes: all, hasCommands: false });
     }
   }
   return specs;
@@ -81,38 +81,45 @@ class BlockWriter {
 
   add(spec: BlockSpec): Uint8Array {
     const content = this.#content(spec);
-    const block = this.#certify(content);
+    const block = this.#accept(content);
     this.#digests.set(`${spec.round} ${spec.author}`, this.#signers.hash(content));
     return block;
   }
 
   /** Blocks of the next round, each of which breaks one rule. */
-  invalidAfter({ author, round, same }: BlockSpec): Record<"malformed" | "forged", Cases> {
-    const next = { author, round: round + 1, previous: round, strong: same, same: [], hasCommands: true };
-    const other = same.find((member) => member !== author)!;
+  invalidAfter({ author, round, sameRoundVotes }: BlockSpec): Record<"malformed" | "forged", Cases> {
+    const next = {
+      author,
+      round: round + 1,
+      previous: round,
+      strongParents: sameRoundVotes,
+      sameRoundVotes: [],
+      hasCommands: true,
+    };
+    const other = sameRoundVotes.find((member) => member !== author)!;
     const changed = (at: number, bits: number): Uint8Array => {
       const content = this.#content(next);
       content[at]! ^= bits;
       return content;
     };
     const malformed = {
-      "another epoch": this.#certify(changed(4, 1)),
-      "an unknown flag": this.#certify(changed(1, 16)),
-      "a wrong number of commands": this.#certify(changed(24, 4)),
-      "no quorum of parents": this.#certify(this.#content({ ...next, previous: 0, recovered: true, strong: [] })),
-      "a vote that is not kept": this.#certify(
-        this.#content({ ...next, strong: same.filter((member) => member !== other) }),
+      "another epoch": this.#accept(changed(4, 1)),
+      "an unknown flag": this.#accept(changed(1, 16)),
+      "a wrong number of commands": this.#accept(changed(24, 4)),
+      "no quorum of parents": this.#accept(this.#content({ ...next, previous: 0, recovered: true, strongParents: [] })),
+      "a vote that is not kept": this.#accept(
+        this.#content({ ...next, strongParents: sameRoundVotes.filter((member) => member !== other) }),
       ),
-      "two parents of one author": this.#certify(
-        this.#content({ ...next, late: [{ author: other, round: round - 1 }] }),
+      "two parents of one author": this.#accept(
+        this.#content({ ...next, weakParents: [{ author: other, round: round - 1 }] }),
       ),
     };
     if (this.#committee.fault.byzantine === 0) return { malformed, forged: {} };
     const content = this.#content(next);
-    const flipped = this.#certify(content);
+    const flipped = this.#accept(content);
     flipped[flipped.length - 3]! ^= 1;
     const forged = {
-      "signers without a quorum": this.#certify(content, this.#signers.quorum(this.#rng).slice(0, -1)),
+      "signers without a quorum": this.#accept(content, this.#signers.quorum(this.#rng).slice(0, -1)),
       "a false signature": flipped,
       "the certificate of another block": withSignatures(
         content,
@@ -122,15 +129,23 @@ class BlockWriter {
     return { malformed, forged };
   }
 
-  #content({ author, hasCommands, late = [], previous, recovered = false, round, ...spec }: BlockSpec): Uint8Array {
+  #content({
+    author,
+    hasCommands,
+    weakParents = [],
+    previous,
+    recovered = false,
+    round,
+    ...spec
+  }: BlockSpec): Uint8Array {
     const rng = this.#rng;
     const { epoch, fault, members } = this.#committee;
-    const [strong, same] = [makeMask(members.length), makeMask(members.length)];
-    for (const other of spec.strong) addMember(strong, other);
-    for (const other of [author, ...spec.same]) addMember(same, other);
+    const [strongParents, sameRoundVotes] = [makeMask(members.length), makeMask(members.length)];
+    for (const other of spec.strongParents) addMember(strongParents, other);
+    for (const other of [author, ...spec.sameRoundVotes]) addMember(sameRoundVotes, other);
     const commands = Array.from({ length: hasCommands ? rng.integer(3) : 0 }, () => randomCommand(rng));
     const header = {
-      ...{ author, epoch, late, previous, recovered, round, same, strong },
+      ...{ author, epoch, weakParents, previous, recovered, round, sameRoundVotes, strongParents },
       time: FIRST_TIME + 1_000_003 * (spec.time ?? 0),
       aheadMs: rng.pick([0, 0, 2 ** 40 + round]),
       commands: commands.length,
@@ -143,7 +158,7 @@ class BlockWriter {
     return concatBytes([bytes.subarray(start), ...payload]);
   }
 
-  #certify(content: Uint8Array, authors = this.#signers.quorum(this.#rng)): Uint8Array {
+  #accept(content: Uint8Array, authors = this.#signers.quorum(this.#rng)): Uint8Array {
     return this.#committee.fault.byzantine === 0
       ? content
       : withSignatures(content, this.#certificate(content, authors));
@@ -171,16 +186,16 @@ const randomCommand = (rng: Rng): Uint8Array =>
     clientSignature: undefined,
   });
 
-function invalidEnds(signers: Signers, end: End): Cases {
+function invalidEnds(signers: Signers, end: EpochCertificate): Cases {
   const numbers = [...end.signatures.keys()];
   const signed = (signing: readonly number[], header = end, cluster?: Uint8Array) =>
-    encodeEnd(signers.signEnd(header, signing, cluster));
+    encodeEpochCertificate(signers.signEnd(header, signing, cluster));
   return {
     "signers without a quorum": signed(numbers.slice(0, -1)),
     "a signer that is no member": signed([...numbers, signers.genesis.members.length]),
     "another cluster": signed(numbers, end, new Uint8Array(32)),
     "an epoch that is not the next one": signed(numbers, { ...end, next: { ...end.next, epoch: 2 } }),
-    "an altered time": encodeEnd({ ...end, time: end.time + 1 }),
+    "an altered time": encodeEpochCertificate({ ...end, time: end.time + 1 }),
   };
 }
 
@@ -193,15 +208,18 @@ function commitsOf(
 ): EngineCommit[] {
   const end = ends.at(-1);
   const dag = new Dag(committee);
-  const log = new CommitLog(committee, rules, dag, end && { ...end, index: end.next.start });
-  const intake = new Intake(committee, -1, dag, { horizon: () => 0, accepted: (block) => log.accepted(block) });
+  const committer = new Committer(committee, rules, dag, end && { ...end, index: end.next.start });
+  const blockManager = new BlockManager(committee, -1, dag, {
+    horizon: () => 0,
+    accepted: (block) => committer.accepted(block),
+  });
   const form = new CertificateForm(dag.members);
   const commits: EngineCommit[] = [];
   const accepts = (bytes: Uint8Array): boolean => {
     const block = decodeBlock(bytes, committee, rules, form);
-    if (block !== undefined) intake.offer(block, block.author);
-    log.advance(commits);
-    return block !== undefined && !intake.isNew(block);
+    if (block !== undefined) blockManager.offer(block, block.author);
+    committer.advance(commits);
+    return block !== undefined && !blockManager.isNew(block);
   };
   if (!blocks.every(accepts) || malformed.some(accepts)) throw new Error("the engine has other rules for blocks");
   return commits;

@@ -272,7 +272,7 @@ def references(graph, slot, history):
 
 
 @lru_cache(maxsize=1024)  # Rules 1 to 3 do not depend on the owners.
-def direct_verdict(graph, slot):
+def direct_decision(graph, slot):
     (round, a), committee = slot, graph.committee
     votes = references(graph, slot, graph.blocks) + [b.author for b in graph.rounds[round] if a in b.same]
     if slot in graph.blocks and committee.is_quorum(votes):
@@ -283,20 +283,20 @@ def direct_verdict(graph, slot):
     return SKIP if first and first.previous < round < first.round and not first.flags & RECOVERED else UNDECIDED
 
 
-def indirect_verdict(graph, slot, owners, verdicts):
-    later = next((s for s in slots(graph, owners, slot[0] + 2) if verdicts[s] != SKIP), None)
-    if later is None or verdicts[later] == UNDECIDED:
+def indirect_decision(graph, slot, owners, decisions):
+    later = next((s for s in slots(graph, owners, slot[0] + 2) if decisions[s] != SKIP), None)
+    if later is None or decisions[later] == UNDECIDED:
         return UNDECIDED
     linked = references(graph, slot, graph.blocks[later].history)
     return COMMIT if graph.committee.stake(linked) >= graph.committee.link else SKIP
 
 
 def decide(graph, owners, first_round):
-    ordered, verdicts = list(slots(graph, owners, first_round)), {}
-    for slot in reversed(ordered):  # Rule 4 needs the verdicts of later slots.
-        verdict = direct_verdict(graph, slot)
-        verdicts[slot] = indirect_verdict(graph, slot, owners, verdicts) if verdict == UNDECIDED else verdict
-    return [(slot, verdicts[slot]) for slot in ordered]
+    ordered, decisions = list(slots(graph, owners, first_round)), {}
+    for slot in reversed(ordered):  # Rule 4 needs the decisions of later slots.
+        decision = direct_decision(graph, slot)
+        decisions[slot] = indirect_decision(graph, slot, owners, decisions) if decision == UNDECIDED else decision
+    return [(slot, decisions[slot]) for slot in ordered]
 
 
 # Commits
@@ -311,10 +311,10 @@ class Log:
         owners = find_owners(self.credits, self.committee)
         pending = decide(self.graph, owners, first_round=1)
         while pending and self.anchor_round <= 2**30:
-            slot, verdict = pending.pop(0)
-            if verdict == UNDECIDED and (slot not in self.graph.blocks or self.new_blocks(self.graph.blocks[slot])):
+            slot, decision = pending.pop(0)
+            if decision == UNDECIDED and (slot not in self.graph.blocks or self.new_blocks(self.graph.blocks[slot])):
                 return
-            if verdict == COMMIT and self.new_blocks(self.graph.blocks[slot]):
+            if decision == COMMIT and self.new_blocks(self.graph.blocks[slot]):
                 yield self.commit(self.graph.blocks[slot])
             if find_owners(self.credits, self.committee) != owners:
                 owners = find_owners(self.credits, self.committee)
@@ -428,10 +428,10 @@ def verify_end(data, genesis, epoch):
 # Messages
 # The frames of the vectors are for three members. Kinds count from 2 and from 16, and n is a varint.
 FRAMES = dict(enumerate([
-    "HEADS rounds n n n n n n n n sized", "WANT rounds n n", "END u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
+    "HEADS rounds n n n n n n n n sized", "WANT rounds n n", "SYNC_DONE u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
     "FRONTIER n n", "RECOVERY_REQUEST flag", "RECOVERY n rounds", "SIGNATURE sized sized", "REFUSAL n",
 ], start=2)) | dict(enumerate([
-    "POSITION n flag", "END_CERTIFICATE sized", "END_SIGNATURE n signature", "FOLLOW n n n n flag",
+    "POSITION n flag", "EPOCH_CERTIFICATE sized", "EPOCH_SIGNATURE n signature", "FOLLOW n n n n flag",
     "OFFER n list(signed_claim) signed_claim flag flag n", "NO_OFFER n flag n", "PIECE n n flag sized", "ATTEST n n n",
     "ATTESTATION n n n signature", "READY sized n n signature", "FORWARD n n sized", "FORWARDED n n n n n sized",
     "CONFIRM n", "TARGET_REQUEST n n n flag", "TARGET n n n n sized position flag sized", "NO_TARGET n",

@@ -2,7 +2,7 @@
 import {
   createCommittee,
   DEFAULT_LIMITS,
-  decodeEnd,
+  decodeEpochCertificate,
   encodeGenesis,
   FORMAT_VERSION,
   LEVEL_MAX,
@@ -52,8 +52,8 @@ export function recordRun(seed: number) {
     level: LEVEL_MAX,
     limits,
   });
-  const ends = run.replicas.map(({ disk }) => disk.ends).reduce((a, b) => (b.length > a.length ? b : a));
-  const epochs = [first, ...ends.map((bytes) => decodeEnd(bytes)!.next)];
+  const ends = run.replicas.map(({ disk }) => disk.certificates).reduce((a, b) => (b.length > a.length ? b : a));
+  const epochs = [first, ...ends.map((bytes) => decodeEpochCertificate(bytes)!.next)];
   const graphs = epochs.map((epoch, number) => {
     const authorOf = (member: number): number => epoch.members.findIndex((one) => one.number === member);
     const { stakes, thresholds } = createCommittee(epoch);
@@ -66,7 +66,7 @@ export function recordRun(seed: number) {
     const last = epochs[number + 1]?.start ?? Number.POSITIVE_INFINITY;
     return {
       recorded: `seed ${seed}, epoch ${number}`,
-      // The End discards the later commits, and Byzantine members or clients may still write when the run ends.
+      // The epoch certificate discards the later commits, and Byzantine members or clients may still write when the run ends.
       mayHaveMoreCommits: number < ends.length || !isAtRest,
       genesis: toHex(genesis),
       ends: ends.slice(0, number).map(toHex),

@@ -6,9 +6,9 @@ import {
   createCommittee,
   DEFAULT_LIMITS,
   defaultCrash,
-  type End,
   type Epoch,
-  endStatement,
+  type EpochCertificate,
+  epochEndStatement,
   FORMAT_VERSION,
   firstEpoch,
   fromHex,
@@ -22,7 +22,7 @@ const sha256 = (bytes: Uint8Array): Uint8Array => new Uint8Array(createHash("sha
 /** PKCS #8 for an Ed25519 key, up to its seed. */
 const KEY_PREFIX = fromHex("302e020100300506032b657004220420");
 const MEMBERS_MAX = 7;
-/** By the number of the member. Each End replaces one member. */
+/** By the number of the member. Each epoch certificate replaces one member. */
 const KEYS: readonly KeyObject[] = Array.from({ length: MEMBERS_MAX + 2 }, (_, number) => {
   const key = Buffer.from(concatBytes([KEY_PREFIX, new Uint8Array(32).fill(number + 1)]));
   return createPrivateKey({ key, format: "der", type: "pkcs8" });
@@ -33,7 +33,7 @@ export const signAs = (number: number, bytes: Uint8Array): Uint8Array => sign(nu
 
 export class Signers {
   readonly genesis: Genesis;
-  readonly ends: End[] = [];
+  readonly ends: EpochCertificate[] = [];
   readonly #genesisHash: Uint8Array;
 
   constructor(rng: Rng, isByzantine: boolean) {
@@ -81,8 +81,12 @@ export class Signers {
     });
   }
 
-  signEnd(header: Omit<End, "signatures">, numbers: readonly number[], cluster = this.#genesisHash): End {
-    const statement = endStatement(toHex(cluster), header);
+  signEnd(
+    header: Omit<EpochCertificate, "signatures">,
+    numbers: readonly number[],
+    cluster = this.#genesisHash,
+  ): EpochCertificate {
+    const statement = epochEndStatement(toHex(cluster), header);
     return { ...header, signatures: new Map(numbers.map((number) => [number, signAs(number, statement)])) };
   }
 

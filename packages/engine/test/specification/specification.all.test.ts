@@ -38,7 +38,7 @@ describe.runIf(hasPython)("the reader in Python", () => {
     expect(read(vectors)).toMatch(/^graph 0: /);
   });
 
-  it(`derives the commits of the engine from ${GRAPHS} graphs, and refuses each invalid block and End`, () => {
+  it(`derives the commits of the engine from ${GRAPHS} graphs, and refuses each invalid block and epoch certificate`, () => {
     const graphs = Array.from({ length: GRAPHS }, (_, seed) => makeGraph(seed, seed % 20 === 0, 6 + (seed % 17)));
     const commits = graphs.reduce((sum, graph) => sum + graph.commits.length, 0);
     expect(commits).toBeGreaterThan(5 * GRAPHS);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
 import { MEMBERS_MAX } from "@quorate/core";
-import { createLogger, type Logger } from "@quorate/replica";
+import { createLogger, type RootLogger } from "@quorate/replica";
 import { printAddress, type RunningReplica } from "@quorate/server";
 import { ADMIN_KEY_FILE } from "../config/credentials.ts";
 import { loadConfig } from "../config/load-config.ts";
@@ -252,15 +252,15 @@ async function runInProcess(cluster: LocalClusterFiles, { io, stop, show }: InPr
   // Loaded here, because the other verbs do not need the modules of a replica.
   const { openReplica } = await import("./start/run-replica.ts");
   const replicas: RunningReplica[] = [];
-  const logs: Logger[] = [];
+  const logs: RootLogger[] = [];
   try {
     for (const member of cluster.members) {
       const { config: file, name } = member;
       const loaded = await loadConfig({ file, env: {}, flags: flagsOf(member, cluster), directory: cluster.directory });
-      const log = createLogger({ level: "warn", member: name, write: io.stderr });
-      logs.push(log);
+      const logger = createLogger({ level: "warn", member: name, write: io.stderr });
+      logs.push(logger);
       const files = await readReplicaFiles(loaded);
-      replicas.push(await openReplica({ config: loaded.config, files, rebuild: false, log }));
+      replicas.push(await openReplica({ config: loaded.config, files, rebuild: false, logger }));
     }
     const ends = replicas.map(async (replica, at) => {
       const end = await replica.stopped;
@@ -279,7 +279,7 @@ async function runInProcess(cluster: LocalClusterFiles, { io, stop, show }: InPr
     io.stderr("quorate: stopping\n");
   } finally {
     // Replicas warn about lost links while the others stop.
-    for (const log of logs) log.setLevel("error");
+    for (const logger of logs) logger.setLevel("error");
     await Promise.race([Promise.all(replicas.map((replica) => replica.close())), stop.killRequested]);
   }
 }

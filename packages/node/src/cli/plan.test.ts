@@ -20,7 +20,7 @@ describe("quorate plan --json", () => {
     expect(plan).toEqual({
       total: 3,
       fault: { crash: 1, byzantine: 0 },
-      thresholds: { quorum: 2, overlap: 2, skip: 3, link: 1, active: 2, client: 1 },
+      thresholds: { quorum: 2, readQuorum: 2, skip: 3, link: 1, active: 2, client: 1 },
       reasons: expect.objectContaining({ quorum: expect.any(String), link: expect.any(String) }),
       tolerance: {
         stopped: { any: 1, best: 1 },

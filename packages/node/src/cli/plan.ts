@@ -56,7 +56,7 @@ Expected latency:
 
 --json prints one object:
   total, fault { crash, byzantine }
-  thresholds   { quorum, overlap, skip, link, active, client }
+  thresholds   { quorum, readQuorum, skip, link, active, client }
   reasons      { name: text } for the thresholds
   tolerance    { stopped, byzantine, stoppedBesideByzantine: { any, best } in members,
                  critical: [name], powerless: [name] or null }

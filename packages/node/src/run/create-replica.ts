@@ -17,7 +17,7 @@ import {
   type ClientServer,
   type Instruments,
   type Listen,
-  type Log,
+  type Logger,
   type RunningReplica,
   type ServerTls,
   SILENT,
@@ -38,7 +38,7 @@ export interface ReplicaOptions
       | "durability"
       | "encryptionKeys"
       | "rebuild"
-      | "log"
+      | "logger"
       | "onStep"
       | "skip"
       | "snapshotBytesPerSecond"
@@ -72,7 +72,7 @@ export interface DeployedReplica extends RunningReplica, Pick<OpenedReplica, "ro
 export async function createReplica(options: ReplicaOptions): Promise<DeployedReplica> {
   const { servers = {}, genesis, listen, member, peers, privateKey, ...rest } = options;
   const modules = await allModules(genesis, options);
-  const log = limitLines(options.log ?? SILENT);
+  const logger = limitLines(options.logger ?? SILENT);
   const { wrapTransport = (create) => create() } = options;
   const metrics = createMetrics();
   let transport: TlsTransport | undefined;
@@ -85,10 +85,10 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
     modules,
     description: { genesis: printGenesis(genesis), addresses: peers },
     extensions: EXTENSIONS,
-    log,
+    logger,
     observer: metrics.observer,
     openServers: async (running) => {
-      opened = await startServers(servers, { replica: running, log, instruments: metrics.instruments });
+      opened = await startServers(servers, { replica: running, logger, instruments: metrics.instruments });
       return opened;
     },
     linkProblems: () => {
@@ -108,7 +108,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
           listen: { host: listen.host, port: transport?.port ?? listen.port },
           addresses: () => peers,
           secretServer: options.secretServer,
-          log,
+          logger,
         });
         // Peers refuse an older link of the same boot.
         boot = randomInt(1, 2 ** 31);
@@ -157,10 +157,10 @@ export function newDataDirectory({ directory, genesis }: NewDataDirectoryOptions
  */
 export function openServers(
   replica: RunningReplica,
-  { log = SILENT, ...servers }: ServersOptions & { readonly log?: Log },
+  { logger = SILENT, ...servers }: ServersOptions & { readonly logger?: Logger },
 ): Promise<readonly ClientServer[]> {
   const { instruments } = createMetrics();
-  return startServers(servers, { replica, log: limitLines(log), instruments });
+  return startServers(servers, { replica, logger: limitLines(logger), instruments });
 }
 
 const READY_POLL_MS = 10;

@@ -30,7 +30,7 @@ import { type AdditionalModules, allModules, EXTENSIONS } from "../services/serv
 
 export interface LocalClusterOptions
   extends AdditionalModules,
-    Pick<ReplicaOptions, "durability" | "log" | "clock" | "files"> {
+    Pick<ReplicaOptions, "durability" | "logger" | "clock" | "files"> {
   /** Number of replicas; default 3. */
   readonly replicas?: number;
   /** Number of replicas that may be Byzantine; default 0. */

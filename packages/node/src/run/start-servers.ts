@@ -35,7 +35,7 @@ export interface ServersOptions {
 /** Opens all servers or none. */
 export async function startServers(
   { services = [], signInRequired = false, ...wanted }: ServersOptions,
-  { replica, log, instruments }: Pick<ServerHost, "replica" | "log" | "instruments">,
+  { replica, logger, instruments }: Pick<ServerHost, "replica" | "logger" | "instruments">,
 ): Promise<readonly ClientServer[]> {
   const all = [...SERVICES, ...services];
   const known = serversOf(all);
@@ -45,7 +45,7 @@ export async function startServers(
   );
   const servers: ClientServer[] = [];
   const access = createAccess(replica, { required: signInRequired });
-  const host = { replica, access, log, instruments };
+  const host = { replica, access, logger, instruments };
   const openRoutes = async () => (await Promise.all(all.map((service) => service.routes?.(host) ?? []))).flat();
   const shared = { ...host, servers, openRoutes, nextClientId: clientIds(replica) };
   for (const service of all) await service.start?.(host);

@@ -6,9 +6,9 @@ import * as quorate from "@quorate/client";
 import type { EndsReport, ReceiptReport } from "@quorate/client/api";
 import * as light from "@quorate/client/receipts";
 import {
-  encodeEnd,
+  encodeEpochCertificate,
   encodeReceipt,
-  endStatement,
+  epochEndStatement,
   firstEpoch,
   genesisHash,
   headInput,
@@ -151,14 +151,14 @@ describe("a receipt", () => {
     await expect(aborted.get(1)).rejects.toMatchObject(UNPROVEN);
   });
 
-  it("does not reach `epochMin` with End certificates that old keys have forged", async () => {
+  it("does not reach `epochMin` with epoch certificates that old keys have forged", async () => {
     const { privateKey, publicKey } = makeKeyPair();
     const genesis = newGenesis({ members: [{ name: "a", stake: 1, publicKey }], fault: { crash: 0, byzantine: 0 } });
     const cluster = toHex(genesisHash(genesis, createNodeCrypto({ publicKeys: [] })));
     const signed = (statement: Uint8Array) => new Map([[0, sign(null, statement, privateKey)]]);
     const endAt = (start: number) => {
       const header = { next: { ...firstEpoch(genesis), epoch: 1, start }, time: 0, digest: "" };
-      return encodeEnd({ ...header, signatures: signed(endStatement(cluster, header)) });
+      return encodeEpochCertificate({ ...header, signatures: signed(epochEndStatement(cluster, header)) });
     };
     const hash = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest();
     const [entry, previous] = [Uint8Array.of(1, 0, 1, 0, 0, 0, 0, 4), new Uint8Array(32)];
@@ -171,7 +171,7 @@ describe("a receipt", () => {
     await expect(fooled.verify(forged, { epochMin: 1 })).rejects.toMatchObject({ code: "USAGE" });
     const warned = await createVerifier(printGenesis(genesis));
     await warned.takeEnds([base64(endAt(7))]);
-    await expect(warned.verify(forged, { epochMin: 1 })).rejects.toThrow(/two different Ends/);
+    await expect(warned.verify(forged, { epochMin: 1 })).rejects.toThrow(/two different epoch certificates/);
   });
 
   it("is verified with only the globals of browsers", async () => {
@@ -182,7 +182,7 @@ describe("a receipt", () => {
     expect((await runInNewContext(script, page)).reply).toBe("OK");
   });
 
-  it("needs a token, and the End certificates need none", async () => {
+  it("needs a token, and the epoch certificates need none", async () => {
     const { client, cluster, urls, verifier } = await open();
     await client.command("RECEIPT.RUN", "tag", "PING");
     await cluster.rotateKey(0);

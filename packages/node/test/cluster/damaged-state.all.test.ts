@@ -26,7 +26,7 @@ async function startCluster(options: LocalClusterOptions = {}): Promise<{ cluste
     ...SILENT,
     error: (facts: object, message: string) => void errors.push(message + JSON.stringify(facts)),
   };
-  const cluster = await createLocalCluster({ log, ...options });
+  const cluster = await createLocalCluster({ logger: log, ...options });
   onTestFinished(() => cluster.close());
   return { cluster, errors };
 }

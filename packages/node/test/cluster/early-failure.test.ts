@@ -54,7 +54,7 @@ async function subject(): Promise<Subject> {
   const cluster = await createLocalCluster({
     replicas: 1,
     files: checked(nodeFiles, () => own.syncing()),
-    log: { ...SILENT, error: () => own.failed() },
+    logger: { ...SILENT, error: () => own.failed() },
     openServers: (replica) => own.openServers(replica),
     wrapTransport: (transport) => {
       let isOpen = false;

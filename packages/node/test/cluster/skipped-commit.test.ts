@@ -25,7 +25,7 @@ async function skipAfter(
   const error = (facts: object): void => {
     if ("commit" in facts && "work" in facts) names.add(nameOf(facts as Parameters<typeof nameOf>[0]));
   };
-  const cluster = await startCluster({ replicas: 3, modules, log: { ...SILENT, error } });
+  const cluster = await startCluster({ replicas: 3, modules, logger: { ...SILENT, error } });
   expect(await write(cluster.replica(0), "SET a 1")).toMatchObject({ kind: "reply" });
   let failed = 0;
   for (const replica of cluster.replicas) void replica!.stopped.then(({ failure }) => (failed += failure ? 1 : 0));

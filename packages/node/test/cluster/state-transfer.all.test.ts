@@ -79,7 +79,7 @@ describe.each([
       directory,
       limits: LIMITS,
       files: disk,
-      log: { ...SILENT, info: (_, message) => (message === RESTORED ? onRestored() : undefined) },
+      logger: { ...SILENT, info: (_, message) => (message === RESTORED ? onRestored() : undefined) },
       wrapTransport: (transport, member) =>
         overridden(transport, {
           send: (to, channel, bytes) => {

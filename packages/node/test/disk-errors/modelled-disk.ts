@@ -39,7 +39,7 @@ export interface Call {
   readonly unixMs: number;
   /** `ok`, or the name of the error. */
   readonly result: string;
-  /** The kind of the call, and its path on the disk: `sync /r1/data/ends`. */
+  /** The kind of the call, and its path on the disk: `sync /r1/data/epochs`. */
   readonly name: string;
 }
 

@@ -59,7 +59,7 @@ it("a member recovers in a later epoch without its disk or without its certifica
   for (const [index, lost] of [
     [1, "data"],
     [added, "data"],
-    [2, "data/ends"],
+    [2, "data/epochs"],
   ] as const) {
     await writers.progress(COMMANDS);
     await cluster.kill(index);

@@ -20,7 +20,7 @@ it("a member that lost the last certificate keeps its blocks of the epoch after 
   await cluster.rotateKey(0);
   for (let count = 0; count < 5; count++) await call(cluster.replica(2), "INCR", "a");
   await cluster.kill(2);
-  rmSync(join(cluster.directoryOf(2), "ends"));
+  rmSync(join(cluster.directoryOf(2), "epochs"));
   dropsBlocks = true;
   const restarted = await cluster.start(2);
   await waitUntil(() => restarted.epoch.epoch === 1 && restarted.status().ownRound >= 5, "the own blocks of epoch 1");

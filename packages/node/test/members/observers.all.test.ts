@@ -45,7 +45,7 @@ describe("observers", () => {
       void (mark === "follower-refused" && refused.add(member));
     const log = { debug() {}, info() {}, warn, error() {} };
     const cluster = await startCluster({
-      log,
+      logger: log,
       wrapTransport: (transport, index) => (index === 3 ? forging(transport) : transport),
     });
     const [feeders, fed]: [number[], number[]] = [[], []];

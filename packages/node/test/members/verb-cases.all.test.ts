@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { MemberChanged, MembersReport } from "@quorate/client/api";
-import { encodeEnd, endStatement, firstEpoch, toHex } from "@quorate/core";
+import { encodeEpochCertificate, epochEndStatement, firstEpoch, toHex } from "@quorate/core";
 import { publicKeyOf } from "@quorate/replica";
 import { inquire, TlsIdentity } from "@quorate/replica/internals";
 import { createTlsTransport } from "@quorate/replica/open";
@@ -117,16 +117,16 @@ describe("quorate join", () => {
     const members = [{ name: "a", stake: 1, publicKey: publicKeyOf(privateKey) }];
     const next = { ...firstEpoch({ members, fault: { crash: 0, byzantine: 0 } }), epoch: 1, start: 1 };
     const header = { next, time: 0, digest: "00" };
-    const signatures = new Map([[0, sign(null, endStatement(toHex(genesisHash), header), privateKey)]]);
-    const ends = [Buffer.from(encodeEnd({ ...header, signatures })).toString("base64")];
+    const signatures = new Map([[0, sign(null, epochEndStatement(toHex(genesisHash), header), privateKey)]]);
+    const ends = [Buffer.from(encodeEpochCertificate({ ...header, signatures })).toString("base64")];
 
     // The thief is at the first address of the token. It passes on other inquiries, and stops the member before the joiner runs.
     let step: "joining" | "joined" | "deceived" = "joining";
     const member = { address: addresses[0]!, genesisHash, identity: new TlsIdentity(privateKey), withinMs: 30_000 };
     const inquiry = async (request: unknown): Promise<unknown> => {
       const { kind } = request as { readonly kind: string };
-      if (kind === "ends" && step === "joined") step = "deceived";
-      if (kind === "ends") return { kind, epoch: 1, ends };
+      if (kind === "certificates" && step === "joined") step = "deceived";
+      if (kind === "certificates") return { kind, epoch: 1, certificates: ends };
       const answer = await inquire(member, request);
       if (kind === "join") {
         await stop(a);

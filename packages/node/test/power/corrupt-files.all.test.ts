@@ -115,7 +115,7 @@ it("a running member detects a bit flipped in its log, and rebuilds", async () =
 it("a running member detects a bit flipped in its state, never serves it, and rebuilds only the state", async () => {
   let rebuilds = 0;
   const error = (_: object, message: string): void => void (rebuilds += Number(message.endsWith("rebuilds the state")));
-  const { cluster, fill } = await filled({ log: { ...SILENT, error } });
+  const { cluster, fill } = await filled({ logger: { ...SILENT, error } });
   await fill();
   const replica = cluster.replica(1);
   const marked = "unmistakable".repeat(8);

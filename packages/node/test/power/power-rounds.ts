@@ -5,7 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeFiles } from "@quorate/replica";
-import { type Log, SILENT } from "@quorate/server";
+import { type Logger, SILENT } from "@quorate/server";
 import { createRng, type Rng } from "@quorate/sim";
 import { type VolatileFiles, volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
 import { StateCopies, type StateLeft } from "../../../replica/test/disk/state/state-copies.ts";
@@ -53,7 +53,7 @@ export async function runPowerRounds(options: PowerOptions): Promise<PowerReport
       byzantine,
       directory: members,
       files: disk,
-      log: collecting(lines),
+      logger: collecting(lines),
     });
     const { counts, problems } = await new Outages({ cluster, disk, slowness }, directory, options).run();
     // The replicas' warnings explain the problems.
@@ -199,7 +199,7 @@ class Outages {
 }
 
 /** Keeps warnings and errors. */
-function collecting(lines: string[]): Log {
+function collecting(lines: string[]): Logger {
   const collect = (facts: object, text: string): void => void lines.push(`${text}: ${JSON.stringify(facts)}`);
   return { ...SILENT, warn: collect, error: collect };
 }

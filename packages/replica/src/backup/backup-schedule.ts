@@ -4,7 +4,7 @@
 import { once } from "node:events";
 import { join, posix } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { currentBackup, type Instruments, type Log, type OpenBackup, type RunningReplica } from "@quorate/server";
+import { currentBackup, type Instruments, type Logger, type OpenBackup, type RunningReplica } from "@quorate/server";
 import { type BackupPlace, folderPlace, s3Place } from "./backup-places.ts";
 import type { S3Location, S3Options } from "./s3/location.ts";
 
@@ -35,13 +35,13 @@ export const scheduledName = (): string =>
 export function scheduleBackups(
   replica: RunningReplica,
   options: BackupScheduleOptions,
-  { instruments, log }: { readonly instruments: Instruments; readonly log: Log },
+  { instruments, logger }: { readonly instruments: Instruments; readonly logger: Logger },
 ): () => Promise<void> {
   const ending = new AbortController();
   const { signal } = ending;
   // A place that hangs does not delay the other one.
   const schedules = placesOf(replica, options, signal).map(
-    (place) => new Schedule(place, { ...options, replica, log, signal }),
+    (place) => new Schedule(place, { ...options, replica, logger, signal }),
   );
   instruments.counterOf(
     "backup_failures_total",
@@ -81,7 +81,7 @@ function placesOf(
 
 interface ScheduleOptions extends Pick<BackupScheduleOptions, "everyHours" | "keep"> {
   readonly replica: RunningReplica;
-  readonly log: Log;
+  readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
@@ -106,12 +106,12 @@ class Schedule {
   }
 
   async #run(): Promise<void> {
-    const { log, signal } = this.#options;
+    const { logger, signal } = this.#options;
     while (!signal.aborted) {
       await this.#backUpIfDue().catch((error: unknown) => {
         if (signal.aborted) return;
         this.failures++;
-        log.error({ error: String(error) }, "the scheduled backup failed");
+        logger.error({ error: String(error) }, "the scheduled backup failed");
       });
       // Each request to S3 has a price.
       await this.#pause(Math.min(HOUR_MS, Math.max(CHECK_MS, this.#dueAt - Date.now())));
@@ -119,7 +119,7 @@ class Schedule {
   }
 
   async #backUpIfDue(): Promise<void> {
-    const { everyHours, keep, log } = this.#options;
+    const { everyHours, keep, logger } = this.#options;
     const dueAfter = (name: string): number => timeOf(name) + everyHours * HOUR_MS;
     // A name from a wrong clock would stop the backups until its time.
     const older = (await this.place.list()).filter((name) => isScheduledName(name) && name <= scheduledName()).sort();
@@ -129,7 +129,7 @@ class Schedule {
     if (backup === undefined) return;
     const name = scheduledName();
     try {
-      log.info({ path: await this.place.write(name, backup.bytes), commit: backup.index }, "made a backup");
+      logger.info({ path: await this.place.write(name, backup.bytes), commit: backup.index }, "made a backup");
     } finally {
       backup.close();
     }
@@ -139,11 +139,11 @@ class Schedule {
 
   /** Waits until a linearizable read confirms the state. Resolves with undefined if the schedule ends first. */
   async #currentState(): Promise<OpenBackup | undefined> {
-    const { log, replica, signal } = this.#options;
+    const { logger, replica, signal } = this.#options;
     for (let hasWarned = false; !signal.aborted; await this.#pause(CONFIRM_MS)) {
       // A spare cannot read. It has the settings of a member for later, so its backup is not late.
       if (replica.status().role === "spare") {
-        if (!hasWarned) log.warn({ todo: "let a member or an observer make them" }, "a spare makes no backups");
+        if (!hasWarned) logger.warn({ todo: "let a member or an observer make them" }, "a spare makes no backups");
         hasWarned = true;
         this.#dueAt = Date.now();
         continue;

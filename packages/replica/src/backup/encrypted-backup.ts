@@ -161,9 +161,9 @@ function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
       authentic(() => library.crypto_secretstream_xchacha20poly1305_pull(state, plain, tag, message, null));
       yield plain;
     }
-    const end = reader.take(PADDING_BYTES_MAX + HASH_BYTES + 1);
-    const padding = end.subarray(0, -HASH_BYTES);
-    if (end.length < HASH_BYTES || padding.length > PADDING_BYTES_MAX || padding.some((byte) => byte !== 0))
+    const certificate = reader.take(PADDING_BYTES_MAX + HASH_BYTES + 1);
+    const padding = certificate.subarray(0, -HASH_BYTES);
+    if (certificate.length < HASH_BYTES || padding.length > PADDING_BYTES_MAX || padding.some((byte) => byte !== 0))
       throw changed(path);
   } finally {
     reader.close();

@@ -2,7 +2,7 @@
 import type { KeyObject } from "node:crypto";
 import { type Crypto, concatBytes, equalBytes, memberStatement, toHex } from "@quorate/core";
 import type { Keys } from "@quorate/engine";
-import type { Identity, Log } from "@quorate/server";
+import type { Identity, Logger } from "@quorate/server";
 import { publicKeyOf, secretOf } from "../crypto/keys.ts";
 import { createNodeCrypto, sha256, verifySignature } from "../crypto/node-crypto.ts";
 
@@ -25,7 +25,7 @@ export interface KeyRingOptions {
   readonly genesisHash: Uint8Array;
   readonly privateKey: KeyObject;
   readonly nextKey: NextKey | undefined;
-  readonly log: Log;
+  readonly logger: Logger;
 }
 
 export class KeyRing implements Keys {
@@ -68,13 +68,13 @@ export class KeyRing implements Keys {
   use(publicKey: Uint8Array): void {
     const key = this.#find(publicKey)!;
     if (this.#keys.indexOf(key) <= this.#keys.indexOf(this.#current)) return;
-    const { log, nextKey } = this.#options;
+    const { logger, nextKey } = this.#options;
     this.#current = key;
     try {
       nextKey?.adopt(key.privateKey);
-      log.info({}, "key rotated");
+      logger.info({}, "key rotated");
     } catch (cause) {
-      log.error({ cause }, "cannot replace the old key; replace it by hand before the next rotation");
+      logger.error({ cause }, "cannot replace the old key; replace it by hand before the next rotation");
     }
   }
 
@@ -86,7 +86,7 @@ export class KeyRing implements Keys {
     try {
       return this.#options.nextKey?.read();
     } catch (cause) {
-      this.#options.log.error({ cause }, "cannot read the next key");
+      this.#options.logger.error({ cause }, "cannot read the next key");
       return undefined;
     }
   }

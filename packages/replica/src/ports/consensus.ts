@@ -19,22 +19,22 @@ import {
 import {
   type Availability,
   createSupervisor,
-  MARKS,
   MachineAdapter,
-  type Mark,
-  type MarkFacts,
   type SnapshotProblem,
   STALL_CHECK_MS,
   StallWatch,
   type Supervisor,
   type SupervisorOptions,
   type SupervisorStart,
+  TRACE_EVENTS,
+  type TraceEvent,
+  type TraceFacts,
   type TransferStatus,
 } from "@quorate/engine";
 import { byteString, type Machine, POSTPONED, type Reply } from "@quorate/machine";
 import {
   DEFAULT_DEADLINE_MS,
-  type Log,
+  type Logger,
   type Outcome,
   PAUSE_MS_MAX,
   type RefusalReason,
@@ -42,17 +42,22 @@ import {
   type Submission,
   type Words,
 } from "@quorate/server";
-import type { BlockLog } from "../disk/log/block-log.ts";
-import type { EndFile } from "../disk/log/end-file.ts";
+import type { SegmentLog } from "../disk/log/block-log.ts";
+import type { CertificateFile } from "../disk/log/certificate-file.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
-import { answerEnds, type EndHolder, endsMessage, exchangeEnds } from "../members/exchange-ends.ts";
+import {
+  answerCertificates,
+  type CertificateHolder,
+  certificatesMessage,
+  exchangeCertificates,
+} from "../members/exchange-certificates.ts";
 import { linkPeers } from "../members/place.ts";
 import { limitLines } from "../telemetry/limited-log.ts";
 import type { Transport, TransportEvents } from "../transport/transport.ts";
 import { DivergenceError } from "./divergence.ts";
 import { outcomeOf } from "./forwarding.ts";
 import type { InstanceOptions } from "./instance-options.ts";
-import { DiskLog, MemoryLog } from "./log.ts";
+import { DiskBlockLog, MemoryBlockLog } from "./log.ts";
 import { NodeLoop } from "./loop.ts";
 import { type CommandTicket, machineHooks, type ReplicaHooks } from "./machine.ts";
 import { Pauses } from "./pauses.ts";
@@ -75,7 +80,7 @@ export interface ConsensusOptions
     | "clock"
     | "execute"
     | "keys"
-    | "log"
+    | "logger"
     | "name"
     | "observer"
     | "onBlock"
@@ -86,9 +91,9 @@ export interface ConsensusOptions
   readonly machine: Machine;
   readonly store: LmdbStore;
   /** Undefined with durability `memory`. */
-  readonly blockLog: BlockLog | undefined;
+  readonly blockLog: SegmentLog | undefined;
   readonly transport: Transport;
-  readonly ends: EndFile;
+  readonly certificates: CertificateFile;
   readonly engine: SupervisorOptions;
   /** Bytes that the state of another member may take from the disk. */
   readonly room: () => number;
@@ -125,14 +130,14 @@ export class Consensus {
   readonly #supervisor: Supervisor<CommandTicket>;
   readonly #hooks: ReplicaHooks;
   readonly #machine: MachineAdapter<Reply>;
-  readonly #diskLog: DiskLog | undefined;
+  readonly #diskLog: DiskBlockLog | undefined;
   readonly #loop: NodeLoop;
   readonly #reads: Reads;
   readonly #pauses: Pauses;
   readonly #stallWatch: StallWatch;
   readonly #pending: ClientCommandOptions;
-  /** A Byzantine member can cause some marks without end. */
-  readonly #marks: Log;
+  /** A Byzantine member can cause some trace events without end. */
+  readonly #traceLogger: Logger;
   /** When each peer last sent a frame, or became a peer, by the monotonic clock. */
   #heardAt = new Map<MemberNumber, Millis>();
   readonly #linked = new Set<MemberNumber>();
@@ -148,11 +153,11 @@ export class Consensus {
   #closing: Promise<void> | undefined;
 
   constructor(options: ConsensusOptions) {
-    const { blockLog, clock, ends, engine, keys, machine, observer, onCommit, store, transport } = options;
+    const { blockLog, clock, certificates, engine, keys, machine, observer, onCommit, store, transport } = options;
     const synced = observer.synced.bind(observer);
     const failed = (cause: unknown): void => this.fail(cause);
     this.#options = options;
-    this.#marks = limitLines(options.log);
+    this.#traceLogger = limitLines(options.logger);
     this.#committee = createCommittee(engine.first);
     this.#pauses = new Pauses(clock.monotonic);
     const resubmissions = new Resubmissions({
@@ -165,7 +170,7 @@ export class Consensus {
       observer.ranLong();
       this.beginPause();
     };
-    this.#loop = new NodeLoop(clock, this.#turn);
+    this.#loop = new NodeLoop(clock, this.#iterate);
     this.#hooks = machineHooks({
       ...options,
       applied: (index) => {
@@ -177,18 +182,18 @@ export class Consensus {
       flush: () => void store.flush().then(() => this.flushed(store.flushedIndex), failed),
     });
     this.#machine = new MachineAdapter(machine, this.#hooks);
-    this.#diskLog = blockLog && new DiskLog({ blockLog, guard: this.#guard, failed, synced });
+    this.#diskLog = blockLog && new DiskBlockLog({ blockLog, guard: this.#guard, failed, synced });
     this.#supervisor = createSupervisor(engine, {
       loop: this.#loop,
-      log: this.#diskLog ?? new MemoryLog(),
+      blockLog: this.#diskLog ?? new MemoryBlockLog(),
       links: transport,
       keys,
-      keepEnd: (end) => ends.append(end),
+      keepCertificate: (certificate) => certificates.append(certificate),
       execute: options.execute,
       accepted: options.onBlock,
       changed: () => this.#placeChanged(),
       machine: this.#machine,
-      mark: (mark, facts) => this.#logMark(mark, facts),
+      trace: (event, facts) => this.#logTraceEvent(event, facts),
     });
     const reports = new ReadReports(machine, (words, answered) =>
       this.submit({ words, user: "", notAfter: this.time + DEFAULT_DEADLINE_MS }, answered),
@@ -205,7 +210,7 @@ export class Consensus {
     });
     this.#setPeers();
     this.#guard(() => this.#supervisor.start(start));
-    // A follower without links plans no turn.
+    // A follower without links schedules no iteration.
     this.#loop.defer(() => undefined);
     // An arrow function would keep `start` in memory, and with it all records of the log.
     this.#checking = setInterval(this.#check.bind(this), STALL_CHECK_MS).unref();
@@ -215,16 +220,16 @@ export class Consensus {
   }
 
   #linkEvents(): TransportEvents {
-    const { admit, clock, log } = this.#options;
+    const { admit, clock, logger } = this.#options;
     const supervisor = this.#supervisor;
-    const ends: EndHolder = {
+    const holder: CertificateHolder = {
       get epoch() {
         return supervisor.epoch;
       },
-      endsFrom: (epoch) => supervisor.endsFrom(epoch),
-      takeEnd: (end) => {
+      certificatesFrom: (epoch) => supervisor.certificatesFrom(epoch),
+      takeCertificate: (certificate) => {
         const before = supervisor.epoch;
-        this.#guard(() => supervisor.takeEnd(end));
+        this.#guard(() => supervisor.takeCertificate(certificate));
         return supervisor.epoch !== before;
       },
     };
@@ -246,12 +251,12 @@ export class Consensus {
         this.#guard(() => supervisor.receive(from, bytes, channel));
       },
       stranger: (inquire) =>
-        void exchangeEnds(ends, inquire).catch((cause: unknown) =>
-          log.debug({ cause }, "cannot exchange certificates"),
+        void exchangeCertificates(holder, inquire).catch((cause: unknown) =>
+          logger.debug({ cause }, "cannot exchange certificates"),
         ),
       inquiry: async (request) => {
-        const message = endsMessage.safeParse(request).data;
-        return message === undefined ? await admit(request) : answerEnds(ends, message);
+        const message = certificatesMessage.safeParse(request).data;
+        return message === undefined ? await admit(request) : answerCertificates(holder, message);
       },
     };
   }
@@ -420,8 +425,8 @@ export class Consensus {
     return this.#supervisor.witnesses(index, round);
   }
 
-  endsFrom(epoch: number): readonly Uint8Array[] {
-    return this.#supervisor.endsFrom(epoch);
+  certificatesFrom(epoch: number): readonly Uint8Array[] {
+    return this.#supervisor.certificatesFrom(epoch);
   }
 
   prove(entry: number, fromEpoch: number): Promise<Proof | undefined> {
@@ -489,10 +494,13 @@ export class Consensus {
     this.#begun();
   }
 
-  #logMark(mark: Mark, { member, ...facts }: MarkFacts): void {
+  #logTraceEvent(event: TraceEvent, { member, ...facts }: TraceFacts): void {
     const { peers, self } = this.#supervisor;
     const name = member !== undefined && [self, ...peers].find((known) => known?.number === member)?.name;
-    this.#marks[MARKS[mark].level]({ mark, ...(name && { member: name }), ...facts }, MARKS[mark].text);
+    this.#traceLogger[TRACE_EVENTS[event].level](
+      { event, ...(name && { member: name }), ...facts },
+      TRACE_EVENTS[event].text,
+    );
   }
 
   /** Runs every second. */
@@ -515,16 +523,16 @@ export class Consensus {
     }
   };
 
-  readonly #turn = (run: () => void): void => {
+  readonly #iterate = (run: () => void): void => {
     const { clock, observer } = this.#options;
     const startedAt = clock.monotonic();
     this.#guard(run);
     if (this.#isStarting && this.#supervisor.availability !== "stopped") {
       this.#isStarting = false;
-      // The runtime's first turn applies the commits of the log. It may be planned after this turn of the supervisor.
+      // The runtime's first iteration applies the commits of the log. It may be scheduled after this iteration of the supervisor.
       this.#loop.defer(this.#begun);
     }
-    observer.turned({ tookMs: clock.monotonic() - startedAt });
+    observer.iterated({ tookMs: clock.monotonic() - startedAt });
   };
 
   readonly #refusal = (): Outcome => {

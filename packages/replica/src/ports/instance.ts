@@ -27,11 +27,11 @@ export interface Instance extends OpenedState {
 }
 
 export async function openInstance(options: InstanceOptions): Promise<Instance> {
-  const { distrust, log } = options;
+  const { distrust, logger } = options;
   if (distrust?.part === "state")
-    log.error({ why: distrust.why }, "the state cannot be used; the replica keeps its log, and rebuilds the state");
+    logger.error({ why: distrust.why }, "the state cannot be used; the replica keeps its log, and rebuilds the state");
   else if (distrust !== undefined)
-    log.error({ why: distrust.why }, "the data cannot be used; the replica rebuilds them from the other members");
+    logger.error({ why: distrust.why }, "the data cannot be used; the replica rebuilds them from the other members");
   try {
     return await open(options);
   } catch (error) {
@@ -46,7 +46,7 @@ export async function openInstance(options: InstanceOptions): Promise<Instance> 
 
 async function open(options: InstanceOptions): Promise<Instance> {
   const { distrust } = options;
-  const { bootId, directory, durability, files, genesis, genesisHash, log, onLocked, onPressure, rebuild } = options;
+  const { bootId, directory, durability, files, genesis, genesisHash, logger, onLocked, onPressure, rebuild } = options;
   const data = await openDataDirectory({
     directory,
     durability,
@@ -78,7 +78,7 @@ async function open(options: InstanceOptions): Promise<Instance> {
   try {
     await options.onDirectory();
     if (data.start.kind === "amnesia") {
-      log.warn({ why: data.start.why }, "this replica starts without its data");
+      logger.warn({ why: data.start.why }, "this replica starts without its data");
       await removeSuperseded(await statePaths(nodeFiles, directory, data.incarnation), {
         ...options,
         cipher: data.cipher,

@@ -1,13 +1,13 @@
 // The engine's log, on disk or in memory.
 import { performance } from "node:perf_hooks";
-import type { Log, LogRecord } from "@quorate/engine";
-import type { BlockLog } from "../disk/log/block-log.ts";
+import type { BlockLog, LogRecord } from "@quorate/engine";
+import type { SegmentLog } from "../disk/log/block-log.ts";
 
 /** Records of other members wait in memory for the next own block. More bytes are written without one. */
 const UNWRITTEN_BYTES_MAX = 1024 * 1024;
 
-export interface DiskLogOptions {
-  readonly blockLog: BlockLog;
+export interface DiskBlockLogOptions {
+  readonly blockLog: SegmentLog;
   /** Runs a callback, and handles its error. */
   readonly guard: (run: () => void) => void;
   /** Called if the device fails. */
@@ -15,19 +15,19 @@ export interface DiskLogOptions {
   readonly synced: (facts: { readonly tookMs: number }) => void;
 }
 
-export class DiskLog implements Log {
-  readonly #options: DiskLogOptions;
-  readonly #log: BlockLog;
+export class DiskBlockLog implements BlockLog {
+  readonly #options: DiskBlockLogOptions;
+  readonly #blockLog: SegmentLog;
   #unwrittenBytes = 0;
 
-  constructor(options: DiskLogOptions) {
+  constructor(options: DiskBlockLogOptions) {
     this.#options = options;
-    this.#log = options.blockLog;
+    this.#blockLog = options.blockLog;
   }
 
   append(round: number, bytes: Uint8Array): number {
-    const sequence = this.#log.appended + 1;
-    this.#log.append([{ sequence, round, bytes }]);
+    const sequence = this.#blockLog.appended + 1;
+    this.#blockLog.append([{ sequence, round, bytes }]);
     this.#unwrittenBytes += bytes.length;
     if (this.#unwrittenBytes > UNWRITTEN_BYTES_MAX) this.#syncLater(() => undefined);
     return sequence;
@@ -39,7 +39,7 @@ export class DiskLog implements Log {
       this.#options.synced({ tookMs: performance.now() - startedAt });
       done();
     };
-    if (!this.#log.syncNow()) this.#syncLater(finish);
+    if (!this.#blockLog.syncNow()) this.#syncLater(finish);
     else {
       this.#unwrittenBytes = 0;
       finish();
@@ -52,28 +52,28 @@ export class DiskLog implements Log {
   }
 
   find(above: number): number | undefined {
-    return this.#log.find(above);
+    return this.#blockLog.find(above);
   }
 
   read(position: number, bytesMax: number, done: (records: readonly LogRecord[]) => void): void {
-    this.#log.readFrom(position, bytesMax).then((records) => {
+    this.#blockLog.readFrom(position, bytesMax).then((records) => {
       const found = records.map(({ bytes, round, sequence }) => ({ position: sequence, round, bytes }));
       this.#options.guard(() => done(found));
     }, this.#options.failed);
   }
 
   forget(round: number): void {
-    this.#log.forget(round);
+    this.#blockLog.forget(round);
   }
 
   #syncLater(done: () => void): void {
     this.#unwrittenBytes = 0;
-    this.#log.sync().then(() => this.#options.guard(done), this.#options.failed);
+    this.#blockLog.sync().then(() => this.#options.guard(done), this.#options.failed);
   }
 }
 
 /** For durability `memory`. */
-export class MemoryLog implements Log {
+export class MemoryBlockLog implements BlockLog {
   #records: LogRecord[] = [];
   #last = 0;
   #forgotten = 0;

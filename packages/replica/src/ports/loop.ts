@@ -1,4 +1,4 @@
-// The event loop as the engine uses it: one turn for each pass.
+// The event loop as the engine uses it: one iteration for each pass.
 import type { MemberNumber } from "@quorate/core";
 import type { Loop } from "@quorate/engine";
 import type { Clock } from "../base/clock.ts";

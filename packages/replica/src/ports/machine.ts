@@ -2,7 +2,7 @@
 import { type CommitIndex, type Level, LevelError } from "@quorate/core";
 import type { MachineHooks, ReplyTicket } from "@quorate/engine";
 import { type Machine, piecesFrom, type Reply } from "@quorate/machine";
-import type { Log } from "@quorate/server";
+import type { Logger } from "@quorate/server";
 import type { Clock } from "../base/clock.ts";
 import { StorageError } from "../base/storage-error.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
@@ -18,7 +18,7 @@ export interface MachineOptions {
   readonly keepLevel: (level: Level) => void;
   /** Bytes that the state of another member may still take from the disk: the log and the present state need the rest. */
   readonly room: () => number;
-  readonly log: Log;
+  readonly logger: Logger;
   readonly clock: Clock;
   readonly observer: Pick<ReplicaObserver, "committed">;
   /** A file with the commit or the unit of work that is applied, while the log is read. It outlives a process that ends meanwhile. */
@@ -41,12 +41,12 @@ export interface ReplicaHooks extends MachineHooks<Reply> {
 }
 
 export function machineHooks(options: MachineOptions): ReplicaHooks {
-  const { applied, clock, flush, keepLevel, log, machine, observer, room, store } = options;
+  const { applied, clock, flush, keepLevel, logger, machine, observer, room, store } = options;
   const marker = new StartMarker(options.marker);
-  const suspect = marker.found === undefined ? undefined : reportLastStart(marker.found, log);
+  const suspect = marker.found === undefined ? undefined : reportLastStart(marker.found, logger);
   const markWork = (name: string, kind: string): void => marker.write(`${name} ${kind}`);
   machine.observer.defect = (work, kind, cause) =>
-    log.error({ work, kind, cause }, "a unit of work threw an exception, and was undone");
+    logger.error({ work, kind, cause }, "a unit of work threw an exception, and was undone");
   let isStarting = true;
   let fileBytes = Number.POSITIVE_INFINITY;
   let level = machine.level;
@@ -84,7 +84,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
         marker.remove();
       } else if (!(error instanceof StorageError)) {
         const { kind, name, tenant } = machine.lastWork;
-        log.error({ commit, work: name, kind, database: tenant }, "this commit cannot be applied");
+        logger.error({ commit, work: name, kind, database: tenant }, "this commit cannot be applied");
       }
     },
     flush,
@@ -114,27 +114,27 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     restored(index) {
       noteLevel();
       store.keepRestored();
-      log.info({ index }, "restored the state of a peer's snapshot");
+      logger.info({ index }, "restored the state of a peer's snapshot");
       applied(index);
     },
     restoreFailed(index, cause) {
       if (cause instanceof LevelError) keepLevel(cause.level);
-      else log.warn({ index, cause }, "cannot restore the state of another member");
+      else logger.warn({ index, cause }, "cannot restore the state of another member");
     },
   };
 }
 
 /** Returns the commit of the marker. */
-function reportLastStart(marker: string, log: Log): CommitIndex {
+function reportLastStart(marker: string, logger: Logger): CommitIndex {
   const [work = "", kind] = marker.split(" ");
   const commit = Number.parseInt(work, 10);
   if (kind === undefined)
-    log.error(
+    logger.error(
       { commit },
       "the last start ended while it applied this commit; if that repeats, the next start names the unit of work",
     );
   else
-    log.error(
+    logger.error(
       { commit, work, kind },
       "the last start ended while it ran this unit of work; if that repeats, skip the work",
     );

@@ -1,7 +1,7 @@
 // Reads the log, and connects the ports of `@quorate/engine` with the log, the state and the links of the replica.
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
-import { ConfigurationError, decodeEnd, type Genesis } from "@quorate/core";
+import { ConfigurationError, decodeEpochCertificate, type Genesis } from "@quorate/core";
 import {
   DEFAULT_RULES,
   DEFAULT_TUNING,
@@ -26,9 +26,9 @@ export async function prepareConsensus(
   { machine, store }: OpenedState,
 ): Promise<{ readonly consensusOptions: ConsensusOptions; readonly start: SupervisorStart }> {
   const { cluster, directory, files = nodeFiles, genesis } = options;
-  const ends = data.ends.found;
-  const epoch = ends.length === 0 ? cluster.first : decodeEnd(ends.at(-1)!)!.next;
-  if (data.id === "" && ends.length === 0 && machine.membership.epoch === 0) checkFounder(options);
+  const certificates = data.certificates.found;
+  const epoch = certificates.length === 0 ? cluster.first : decodeEpochCertificate(certificates.at(-1)!)!.next;
+  if (data.id === "" && certificates.length === 0 && machine.membership.epoch === 0) checkFounder(options);
   const stored = (await data.blockLog?.records()) ?? [];
   const records = stored.map(({ bytes, round, sequence }): LogRecord => ({ position: sequence, round, bytes }));
   const divergence = divergenceIn(records);
@@ -50,7 +50,7 @@ export async function prepareConsensus(
     store,
     blockLog: data.blockLog,
     transport: options.createTransport(randomInt(1, 2 ** 31)),
-    ends: data.ends,
+    certificates: data.certificates,
     engine: {
       cluster: cluster.id,
       first: cluster.first,
@@ -65,7 +65,7 @@ export async function prepareConsensus(
     // Servers refuse commands that add data below the same limit.
     room: () => files.freeBytes(directory) - DEFAULT_LOG_TUNING.softFreeBytes,
   };
-  return { consensusOptions, start: { records, ends } };
+  return { consensusOptions, start: { records, certificates } };
 }
 
 export function rulesOf({ limits: { checkpointCommits, gcDepth, payloadBytesMax, weakDepth } }: Genesis): Rules {

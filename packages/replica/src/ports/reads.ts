@@ -84,7 +84,7 @@ export class Reads {
     if (this.#overdue.length === 0) return;
     const overdue = this.#overdue;
     this.#overdue = [];
-    // The engine limits the time for reads in each turn.
+    // The engine limits the time for reads in each iteration.
     for (const read of overdue) this.#options.runtime.read(read);
   }
 

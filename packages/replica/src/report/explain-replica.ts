@@ -220,7 +220,7 @@ function recoveryStake(
   const stakes = members.map(({ stake }) => stake);
   const replying = members.filter(({ name, self, up }) => !self && up && !recovering.includes(name));
   const reachable = replying.reduce((sum, { stake }) => sum + stake, 0);
-  return { needed: thresholds(stakes, cluster.fault).overlap, reachable };
+  return { needed: thresholds(stakes, cluster.fault).readQuorum, reachable };
 }
 
 function shorten(text: string): string {

@@ -1,4 +1,4 @@
-// Metrics of consensus: duration and number of its turns, syncs and commits, and the outcomes of commands and reads.
+// Metrics of consensus: duration and number of its iterations, syncs and commits, and the outcomes of commands and reads.
 
 import type { Instruments, Outcome, SetValue } from "@quorate/server";
 import { LATENCY_BUCKETS } from "./instruments.ts";
@@ -25,9 +25,9 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
     counterOf(name, help, read, ["outcome"]);
     return counts;
   };
-  const turns = histogram(
-    "turn_seconds",
-    "Duration of a turn of the engine, which blocks the event loop.",
+  const iterations = histogram(
+    "engine_iteration_seconds",
+    "Duration of one iteration of the engine, which blocks the event loop.",
     LATENCY_BUCKETS,
   );
   const syncs = histogram("wal_fsync_seconds", "Duration of a sync of the block log.", LATENCY_BUCKETS);
@@ -59,7 +59,7 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
     (set) => set(stalledMs / 1000),
   );
   return {
-    turned: ({ tookMs }) => turns.observe(tookMs / 1000),
+    iterated: ({ tookMs }) => iterations.observe(tookMs / 1000),
     synced: ({ tookMs }) => syncs.observe(tookMs / 1000),
     committed(facts) {
       commits.count += 1;

@@ -5,11 +5,11 @@ it("limits lines with the same text, and reports later how many were omitted", (
   const lines: string[] = [];
   const write = (facts: object, text: string): void => void lines.push(`${text} ${JSON.stringify(facts)}`);
   let time = 0;
-  const log = limitLines({ debug: write, info: write, warn: write, error: write }, () => time);
-  for (let count = 0; count < 100; count++) log.warn({ count }, "refused");
-  log.info({}, "other");
+  const logger = limitLines({ debug: write, info: write, warn: write, error: write }, () => time);
+  for (let count = 0; count < 100; count++) logger.warn({ count }, "refused");
+  logger.info({}, "other");
   expect(lines).toHaveLength(21);
   time += 10_000;
-  log.warn({ count: 100 }, "refused");
+  logger.warn({ count: 100 }, "refused");
   expect(lines.slice(21)).toEqual(['refused (more lines were omitted) {"omitted":80}', 'refused {"count":100}']);
 });

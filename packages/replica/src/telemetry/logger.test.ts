@@ -2,15 +2,15 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { createLogger, type LogLevel, presentable } from "./logger.ts";
 
-function logger(level: LogLevel = "info") {
+function recordingLogger(level: LogLevel = "info") {
   const lines: string[] = [];
-  return { lines, log: createLogger({ level, member: "a", write: (line) => void lines.push(line) }) };
+  return { lines, logger: createLogger({ level, member: "a", write: (line) => void lines.push(line) }) };
 }
 
 describe("createLogger", () => {
   it("writes one line of JSON per message, with time, level, member and facts", () => {
-    const { lines, log } = logger();
-    log.warn({ peer: "b" }, "link lost");
+    const { lines, logger } = recordingLogger();
+    logger.warn({ peer: "b" }, "link lost");
     expect(lines).toHaveLength(1);
     expect(lines[0]).toMatch(/\n$/);
     expect(JSON.parse(lines[0]!)).toEqual({
@@ -23,10 +23,10 @@ describe("createLogger", () => {
   });
 
   it("changes the level at run time", () => {
-    const { lines, log } = logger("error");
-    log.info({}, "suppressed");
-    log.setLevel("debug");
-    log.debug({}, "written");
+    const { lines, logger } = recordingLogger("error");
+    logger.info({}, "suppressed");
+    logger.setLevel("debug");
+    logger.debug({}, "written");
     expect(lines.map((line) => JSON.parse(line).msg)).toEqual(["written"]);
   });
 
@@ -48,9 +48,9 @@ describe("createLogger", () => {
         const facts = path.reduceRight<object>((inner, step) => ({ [step]: inner, list: [inner] }), {
           [name]: "hunter2",
         });
-        const { lines, log } = logger();
-        log.error(facts, "message");
-        log.error({ error: Object.assign(new Error("x"), facts) }, "message");
+        const { lines, logger } = recordingLogger();
+        logger.error(facts, "message");
+        logger.error({ error: Object.assign(new Error("x"), facts) }, "message");
         expect(lines.join("")).not.toContain("hunter2");
       }),
     );
@@ -79,8 +79,8 @@ describe("createLogger", () => {
     };
     cyclic["self"] = cyclic;
     cyclic["many"] = Array.from({ length: 10_000 }, (_, index) => index);
-    const { lines, log } = logger();
-    log.error(cyclic, "message");
+    const { lines, logger } = recordingLogger();
+    logger.error(cyclic, "message");
     expect(lines[0]!.length).toBeLessThan(500_000);
     expect(JSON.parse(lines[0]!).dump).toMatch(/^y{65536}… \(1000000 characters\)$/);
   });

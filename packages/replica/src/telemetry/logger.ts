@@ -1,12 +1,12 @@
 // The log of a process: lines of JSON on standard error. Every message is limited in size, and fields with secret names are
 // hidden, so callers need not care about either.
 import { toHex } from "@quorate/core";
-import type { Log } from "@quorate/server";
+import type { Logger } from "@quorate/server";
 import { pino } from "pino";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
-export interface Logger extends Log {
+export interface RootLogger extends Logger {
   setLevel(level: LogLevel): void;
 }
 
@@ -26,7 +26,7 @@ const ITEMS_MAX = 32;
 const DEPTH_MAX = 5;
 const SECRET = /pass(word|phrase)?$|secret|token|privatekey|^auth(orization)?$|^pem$|cookie/i;
 
-export function createLogger({ level, member, write }: LoggerOptions): Logger {
+export function createLogger({ level, member, write }: LoggerOptions): RootLogger {
   const options = {
     level,
     base: member === undefined ? null : { member },

@@ -59,7 +59,7 @@ function metrics() {
 /** Records each event once. */
 async function scrapeWithEvents(): Promise<string> {
   const made = metrics();
-  made.observer.turned({ tookMs: 1 });
+  made.observer.iterated({ tookMs: 1 });
   made.observer.synced({ tookMs: 2 });
   made.observer.committed({ blocks: 3, commands: 9, tookMs: 1 });
   for (const kind of ["reply", "refused", "indeterminate"] as const) {

@@ -2,7 +2,7 @@
 import type { Outcome } from "@quorate/server";
 
 export interface ReplicaObserver {
-  turned(facts: { readonly tookMs: number }): void;
+  iterated(facts: { readonly tookMs: number }): void;
   synced(facts: { readonly tookMs: number }): void;
   committed(facts: { readonly blocks: number; readonly commands: number; readonly tookMs: number }): void;
   /** A command of an own client was answered. */
@@ -20,7 +20,7 @@ export interface ReplicaObserver {
 }
 
 export const NO_OBSERVER: ReplicaObserver = {
-  turned() {},
+  iterated() {},
   synced() {},
   committed() {},
   answered() {},

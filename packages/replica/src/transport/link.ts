@@ -138,7 +138,7 @@ export class Link {
     for (const wire of Object.values(this.#wires)) wire.receivedAt += ms;
   }
 
-  /** Ends the link now, and calls `ended` later, because the caller may be in the middle of a turn. */
+  /** Ends the link now, and calls `ended` later, because the caller may be in the middle of an iteration. */
   endLater(end: LinkEnd, detail: string): void {
     if (this.#ended) return;
     this.#close();

@@ -263,7 +263,7 @@ class MemoryTransport implements Transport {
   }
 
   flush(): void {
-    // The hub delivers all frames at the end of the turn of the event loop.
+    // The hub delivers all frames at the end of the iteration of the event loop.
   }
 
   async close(): Promise<void> {

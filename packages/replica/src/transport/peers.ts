@@ -1,7 +1,7 @@
 // Requests between the servers of two members, about state that is not replicated: clients and their subscriptions.
 //
 // The requests share the links with consensus. A replica has one unanswered request for each member, and answers one request of
-// each member in a turn of the event loop. After a long request, the member's next one waits. So requests cannot fill a link or
+// each member in an iteration of the event loop. After a long request, the member's next one waits. So requests cannot fill a link or
 // stop a replica, even those of a Byzantine member.
 import type { MemberNumber } from "@quorate/core";
 import { PEER_BYTES_MAX, type PeerServer, type Peers } from "@quorate/server";
@@ -182,7 +182,7 @@ class Peer {
   }
 }
 
-/** Runs the task in a later turn of the event loop. Returns a function that cancels it. */
+/** Runs the task in a later iteration of the event loop. Returns a function that cancels it. */
 function later(ms: number, task: () => void): () => void {
   if (ms >= 1) {
     const timer = setTimeout(task, ms);

@@ -2,7 +2,7 @@
 //
 // Connections that their own peer gave up are logged at level debug: this is normal when a link fails or a process was
 // stopped for a while.
-import type { Log } from "@quorate/server";
+import type { Logger } from "@quorate/server";
 import { newRefusalCounters, type Refusal } from "./facts.ts";
 
 /** Given up by the peer, not refused here. */
@@ -10,10 +10,10 @@ const ABANDONED: ReadonlySet<Refusal> = new Set(["abandoned", "stale", "crossed"
 
 export class RefusalLog {
   readonly counts: Record<Refusal, number> = newRefusalCounters();
-  readonly #log: Log;
+  readonly #logger: Logger;
 
-  constructor(log: Log) {
-    this.#log = log;
+  constructor(logger: Logger) {
+    this.#logger = logger;
   }
 
   refused(
@@ -21,7 +21,7 @@ export class RefusalLog {
     facts: { readonly address: string; readonly detail: string; readonly peer?: string },
   ): void {
     this.counts[refusal] += 1;
-    if (ABANDONED.has(refusal)) this.#log.debug({ refusal, ...facts }, "peer gave up a connection");
-    else this.#log.warn({ refusal, ...facts }, "connection refused");
+    if (ABANDONED.has(refusal)) this.#logger.debug({ refusal, ...facts }, "peer gave up a connection");
+    else this.#logger.warn({ refusal, ...facts }, "connection refused");
   }
 }

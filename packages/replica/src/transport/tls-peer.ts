@@ -2,7 +2,7 @@
 
 import { toHex } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
-import { type Address, type Log, parseAddress, printAddress } from "@quorate/server";
+import { type Address, type Logger, parseAddress, printAddress } from "@quorate/server";
 import { dial } from "./dial.ts";
 import { Dialer } from "./dialer.ts";
 import { type LinkEnd, newPeerCounters, type PeerFacts, RECOVERED, RECOVERED_TODO, type Refusal } from "./facts.ts";
@@ -19,7 +19,7 @@ export interface PeerHost extends Pick<TransportEvents, "up" | "down" | "frame">
   readonly cluster: ClusterInfo;
   readonly boot: number;
   readonly tuning: TransportTuning;
-  readonly log: Log;
+  readonly logger: Logger;
   readonly refusals: RefusalLog;
   identity(): TlsIdentity;
   /** Increases with each call. */
@@ -209,7 +209,7 @@ export class TlsPeer {
     this.#counters.problem = undefined;
     this.reported = link;
     this.#dialer.up();
-    this.#host.log.info({ peer: this.peer.name }, "link up");
+    this.#host.logger.info({ peer: this.peer.name }, "link up");
     this.#host.up(this.peer.number, link.isLoopback);
   }
 
@@ -220,7 +220,7 @@ export class TlsPeer {
     const wasUp = this.reported === link;
     if (wasUp) {
       counters.ended[end] += 1;
-      this.#host.log[this.peer.role === "leaving" || this.peer.role === "observer" ? "info" : "warn"](
+      this.#host.logger[this.peer.role === "leaving" || this.peer.role === "observer" ? "info" : "warn"](
         facts,
         "link lost",
       );
@@ -229,8 +229,8 @@ export class TlsPeer {
     }
     if (this.newest !== link) return;
     if (!wasUp && counters.problem !== problem) {
-      if (detail.endsWith(RECOVERED)) this.#host.log.error({ ...facts, todo: RECOVERED_TODO }, "cluster superseded");
-      else this.#host.log.info(facts, "connection failed");
+      if (detail.endsWith(RECOVERED)) this.#host.logger.error({ ...facts, todo: RECOVERED_TODO }, "cluster superseded");
+      else this.#host.logger.info(facts, "connection failed");
     }
     if (!wasUp && link.isOutgoing) counters.failedDials += 1;
     this.newest = undefined;

@@ -3,7 +3,7 @@
 
 import { FRAME_BYTES_MAX, invariant, type MemberNumber, toHex } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
-import { type Address, type Log, printAddress, SILENT } from "@quorate/server";
+import { type Address, type Logger, printAddress, SILENT } from "@quorate/server";
 import { publicKeyOf } from "../crypto/keys.ts";
 import type { TransportFacts } from "./facts.ts";
 import type { ClusterInfo } from "./hello.ts";
@@ -26,7 +26,7 @@ export interface TlsTransportOptions {
   /** The configured addresses, by name. Read before each attempt, so that they may change. */
   addresses(): ReadonlyMap<string, Address>;
   readonly secretServer?: SecretServer | undefined;
-  readonly log?: Log;
+  readonly logger?: Logger;
   readonly tuning?: Partial<TransportTuning>;
 }
 
@@ -48,7 +48,7 @@ class Links implements TlsTransport {
   readonly #host: PeerHost;
   readonly #listener: Listener;
   readonly #peers = new Map<MemberNumber, TlsPeer>();
-  /** Links with frames that were sent in this turn. */
+  /** Links with frames that were sent in this iteration. */
   readonly #unflushed = new Set<Link>();
   /** Links that send their last frames. */
   readonly #draining = new Set<Promise<void>>();
@@ -67,14 +67,14 @@ class Links implements TlsTransport {
   #closing: Promise<void> | undefined;
 
   constructor(options: TlsTransportOptions) {
-    const { addresses, boot, cluster, log = SILENT } = options;
+    const { addresses, boot, cluster, logger = SILENT } = options;
     this.#options = options;
     this.#host = {
       cluster,
       boot,
-      log,
+      logger,
       tuning: { ...DEFAULT_TRANSPORT_TUNING, ...options.tuning },
-      refusals: new RefusalLog(log),
+      refusals: new RefusalLog(logger),
       identity: () => this.#identity!,
       nextAttempt: () => ++this.#attempts,
       isSecond: ({ number }) => number < (this.#roster?.number ?? Number.POSITIVE_INFINITY),
@@ -129,7 +129,7 @@ class Links implements TlsTransport {
     if (link === undefined) return;
     link.send(channel, bytes);
     this.#unflushed.add(link);
-    // After all frames of this turn of the event loop.
+    // After all frames of this iteration of the event loop.
     this.#flushing ??= setImmediate(() => this.flush());
   }
 

@@ -35,7 +35,7 @@ export interface TransportEvents {
 /** Peers are authenticated by their keys, never by their addresses. */
 export interface Transport extends Links {
   /**
-   * Call it before `open`, and after each change. It takes effect after this turn of the event loop. A link ends, after its
+   * Call it before `open`, and after each change. It takes effect after this iteration of the event loop. A link ends, after its
    * queued frames, if the peer is dropped or one of the two keys changes.
    */
   setPeers(roster: Roster): void;

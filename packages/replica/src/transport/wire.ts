@@ -1,7 +1,7 @@
 // One TLS connection, as frames in both directions.
 //
 // Frames are queued until `flush`, which writes one buffer; the next one follows when the socket has taken it. So a
-// turn costs one write, and the data that waits for a slow peer is counted here.
+// iteration costs one write, and the data that waits for a slow peer is counted here.
 
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";

@@ -1,9 +1,9 @@
 // The engine's log on a disk and in memory.
-import type { Log, LogRecord } from "@quorate/engine";
+import type { BlockLog, LogRecord } from "@quorate/engine";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { nodeFiles } from "../../src/disk/log/index.ts";
-import { DiskLog, MemoryLog } from "../../src/ports/log.ts";
+import { DiskBlockLog, MemoryBlockLog } from "../../src/ports/log.ts";
 import { openLog, record, recordsOf } from "../disk/log/open-log.ts";
 
 async function openDisk(directory: string) {
@@ -12,13 +12,13 @@ async function openDisk(directory: string) {
   const failed = (cause: unknown): never => {
     throw cause;
   };
-  return { blockLog, log: new DiskLog({ blockLog, guard: (run) => run(), failed, synced: () => undefined }) };
+  return { blockLog, log: new DiskBlockLog({ blockLog, guard: (run) => run(), failed, synced: () => undefined }) };
 }
 
-const synced = (log: Log): Promise<void> => new Promise((resolve) => log.sync(resolve));
+const synced = (log: BlockLog): Promise<void> => new Promise((resolve) => log.sync(resolve));
 
 /** Reads everything from a position on, a few records at a time. */
-async function readAll(log: Log, from: number): Promise<LogRecord[]> {
+async function readAll(log: BlockLog, from: number): Promise<LogRecord[]> {
   const found: LogRecord[] = [];
   for (let position = from; ; position = found.at(-1)!.position + 1) {
     const records = await new Promise<readonly LogRecord[]>((resolve) => log.read(position, 500, resolve));
@@ -29,7 +29,7 @@ async function readAll(log: Log, from: number): Promise<LogRecord[]> {
 
 describe.each([
   { name: "a log on a disk", open: async () => (await openDisk(temporaryDirectory("log"))).log },
-  { name: "a log in memory", open: async () => new MemoryLog() },
+  { name: "a log in memory", open: async () => new MemoryBlockLog() },
 ])("$name", ({ open }) => {
   it("returns all records above a round until they are forgotten", async () => {
     const log = await open();

@@ -12,7 +12,7 @@ function start(marker: string) {
   const observer: MachineOptions["machine"]["observer"] = {};
   const log = { ...SILENT, error: (facts: object) => void errors.push(facts) };
   const machine = { level: 1, observer } as MachineOptions["machine"];
-  const options: Partial<MachineOptions> = { marker, log, machine, clock: SYSTEM_CLOCK };
+  const options: Partial<MachineOptions> = { marker, logger: log, machine, clock: SYSTEM_CLOCK };
   const hooks = machineHooks(options as MachineOptions);
   onTestFinished(() => hooks.close());
   return { errors, hooks, observer };

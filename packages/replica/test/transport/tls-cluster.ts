@@ -3,7 +3,7 @@
 
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { MemberNumber } from "@quorate/core";
-import type { Address, Log } from "@quorate/server";
+import type { Address, Logger } from "@quorate/server";
 import { makeKeyPair } from "../../src/crypto/keys.ts";
 import { createTlsTransport, type TlsTransport } from "../../src/transport/tls-transport.ts";
 import type { Transport } from "../../src/transport/transport.ts";
@@ -43,14 +43,14 @@ export class TlsCluster {
   }
 
   /** Creates the next transport of a member. */
-  transport(self: MemberNumber, log?: Log, port = 0): TlsTransport {
+  transport(self: MemberNumber, logger?: Logger, port = 0): TlsTransport {
     const transport = createTlsTransport({
       cluster: { clusterId: this.genesis.clusterId, genesisHash: this.genesisHash },
       boot: this.#boots++,
       listen: { host: "127.0.0.1", port },
       addresses: () => this.#addresses(self),
       tuning: this.#tuning,
-      ...(log === undefined ? {} : { log }),
+      ...(logger === undefined ? {} : { logger }),
     });
     transport.setPeers(rosterOf(this.keys, self));
     const { open } = transport;

@@ -26,7 +26,7 @@ import {
   type Permissions,
   type TableEntry,
 } from "@quorate/machine";
-import type { RunningReplica, Words } from "../running-replica.ts";
+import type { ReplicaApi, Words } from "../replica-api.ts";
 import { signInRefusal } from "./guarded.ts";
 import { JobQueues } from "./job-queues.ts";
 import { Revocations } from "./revocations.ts";
@@ -42,7 +42,13 @@ import {
   tokenHash,
 } from "./secrets.ts";
 import { type SignIn, UserSignIn } from "./sign-in.ts";
+import type { TenantConnections } from "./tenant-connections.ts";
 import { hashesToCheck, UserDirectory } from "./user-directory.ts";
+
+/** A replica, with the count of each tenant's connections. */
+export interface AccessHost extends ReplicaApi {
+  readonly connections: { readonly ofTenants: TenantConnections };
+}
 
 export interface Access {
   /** There are no users, and every client may do everything. This may change with any commit. */
@@ -123,12 +129,12 @@ const LOADING = "LOADING this replica does not know its users yet; try again in 
 const DEFAULT_BARRED = "NOPERM in Byzantine mode, the user default never administers; sign in as an administrator";
 const NOAUTH = "NOAUTH Authentication required.";
 
-export function createAccess(replica: RunningReplica, options: AccessOptions = {}): Access {
+export function createAccess(replica: AccessHost, options: AccessOptions = {}): Access {
   return new ReplicatedAccess(replica, options);
 }
 
 class ReplicatedAccess implements Access {
-  readonly #replica: RunningReplica;
+  readonly #replica: AccessHost;
   readonly #required: boolean;
   readonly #passwordCost: PasswordCost;
   readonly #users: UserDirectory;
@@ -144,7 +150,7 @@ class ReplicatedAccess implements Access {
   #binding: { readonly epoch: Epoch; readonly revision: number | undefined; readonly isBound: boolean } | undefined;
 
   constructor(
-    replica: RunningReplica,
+    replica: AccessHost,
     { required = false, key = randomBytes(32), passwordCost = DEFAULT_PASSWORD_COST }: AccessOptions,
   ) {
     this.#replica = replica;

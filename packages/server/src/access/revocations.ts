@@ -8,7 +8,7 @@ import {
   type Selector,
   type User,
 } from "@quorate/machine";
-import type { RunningReplica } from "../running-replica.ts";
+import type { ReplicaApi } from "../replica-api.ts";
 import type { KnownUser, UserDirectory } from "./user-directory.ts";
 
 interface Observed {
@@ -23,7 +23,7 @@ export class Revocations {
   #revision: number | undefined;
 
   /** Create it before the servers, so that it learns of each commit first. */
-  constructor(replica: RunningReplica, users: UserDirectory) {
+  constructor(replica: ReplicaApi, users: UserDirectory) {
     this.#users = users;
     replica.onCommit(() => this.#check());
   }

@@ -5,7 +5,7 @@
 // valid signature, and its repetitions are limited.
 import { toHex, unsignedCommand, userCommandStatement } from "@quorate/core";
 import { byteString, guardErrors, payloadBytes } from "@quorate/machine";
-import type { Outcome, RunningReplica, Submission } from "../running-replica.ts";
+import type { Outcome, ReplicaApi, Submission } from "../replica-api.ts";
 import { isGuarded, isSignedBy, keysOfUser } from "./guarded.ts";
 
 /** Of one signature. All expired commands together have as many in a second. */
@@ -16,12 +16,12 @@ const REMEMBERED_MAX = 100_000;
 const REPEATED = "INDETERMINATE the signed command was repeated too often, or has expired; read its result";
 
 export class SignedCommands {
-  readonly #replica: RunningReplica;
+  readonly #replica: ReplicaApi;
   /** The submissions of each signature, and of expired commands by the second. `#older` is forgotten when `#newer` is full. */
   #newer = new Map<string | number, number>();
   #older = new Map<string | number, number>();
 
-  constructor(replica: RunningReplica) {
+  constructor(replica: ReplicaApi) {
     this.#replica = replica;
   }
 

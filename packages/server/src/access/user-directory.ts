@@ -2,7 +2,7 @@
 // check needs no query.
 import type { SignInStamp } from "@quorate/core";
 import { bytesOf, Permissions, type Reply, selectorOf, type User, utf8 } from "@quorate/machine";
-import type { RunningReplica } from "../running-replica.ts";
+import type { ReplicaApi } from "../replica-api.ts";
 import { costOf, decoyOf } from "./secrets.ts";
 
 const NAME_CHARACTERS_MAX = 64;
@@ -19,13 +19,13 @@ export interface KnownUser extends User {
 }
 
 export class UserDirectory {
-  readonly #replica: RunningReplica;
+  readonly #replica: ReplicaApi;
   readonly #users = new Map<string, KnownUser | undefined>();
   #revisionIndex = -1;
   #revision: number | undefined;
   #hashCounts: { readonly revision: number | undefined; readonly counts: ReadonlyMap<string, number> } | undefined;
 
-  constructor(replica: RunningReplica) {
+  constructor(replica: ReplicaApi) {
     this.#replica = replica;
   }
 

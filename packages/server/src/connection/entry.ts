@@ -1,8 +1,7 @@
 // A command in the queue of a connection.
 import type { CommitIndex, Millis, SignInStamp } from "@quorate/core";
 import { heldBytes, type Reply, type TableEntry } from "@quorate/machine";
-import type { Submission, Words } from "../running-replica.ts";
-import type { PendingCommand } from "./extension.ts";
+import type { Submission, Words } from "../replica-api.ts";
 
 /**
  * - `done`: the command was applied, or read.
@@ -37,6 +36,22 @@ export interface LocalOptions {
   readonly when?: "now" | "answered";
   /** What to do while a handler collects a transaction; default `queue`. A queued command runs after the transaction was applied. */
   readonly inTransaction?: "run" | "queue" | "refuse";
+}
+
+/** A command without an answer. A handler may change its fields before it sends the command. */
+export interface PendingCommand {
+  readonly options: RunOptions;
+  words: Words;
+  /** The machine runs the command with the permissions of this user; empty: with all. */
+  user: string;
+  /** The command runs only if that user's sign-in still holds. */
+  stamp: SignInStamp | undefined;
+  /** The commit that the answer reflects; 0 if there is none. */
+  index: CommitIndex;
+  /** Gets the reply of the machine instead of the client, and must call `answer`, `suspend` or `complete`. */
+  onReply: ((reply: Reply) => void) | undefined;
+  /** Called when the answer is decided. That includes a time-out and the end of the connection. */
+  onEnd: (() => void) | undefined;
 }
 
 export class Entry implements PendingCommand {

@@ -1,6 +1,6 @@
 // What clients are told about commands without a reply: one of the codes that the pages list, certain or not, and what to do.
 import { describe, expect, it } from "vitest";
-import type { RefusalReason } from "../running-replica.ts";
+import type { RefusalReason } from "../replica-api.ts";
 import { indeterminateText, isPassing, refusalText } from "./errors.ts";
 
 const REASONS: Readonly<Record<RefusalReason, string>> = {

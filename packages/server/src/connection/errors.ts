@@ -1,7 +1,8 @@
 // Errors for commands without a reply. They say whether the command was not applied, or may have been applied, and what to do.
 import { WORDS_MAX } from "@quorate/core";
 import { byteString, type MachineConfig, mayGrow, mayGrowJournals, type TableEntry } from "@quorate/machine";
-import type { RefusalReason, RunningReplica, Words } from "../running-replica.ts";
+import type { RefusalReason, Words } from "../replica-api.ts";
+import type { RunningReplica } from "../running-replica.ts";
 import type { RunOptions } from "./entry.ts";
 
 export type CommandLimit = Pick<MachineConfig, "commandBytesMax">;

@@ -1,13 +1,12 @@
 // How a service extends connections for its commands. Every connection of a replica has one handler from each extension, so the
 // commands behave the same through all servers and through `call`.
-import type { CommitIndex, SignInStamp } from "@quorate/core";
 import type { Reply, TableEntry } from "@quorate/machine";
 import type { Access } from "../access/access.ts";
-import type { RunningReplica, Words } from "../running-replica.ts";
-import type { LocalOptions, Make, RunOptions } from "./entry.ts";
+import type { Words } from "../replica-api.ts";
+import type { LocalOptions, Make, PendingCommand } from "./entry.ts";
 
-/** Called once for each replica. The result is called once for each connection. */
-export type ConnectionExtension = (replica: RunningReplica) => (context: HandlerContext) => ConnectionHandler;
+/** Makes the handler of one connection. */
+export type HandlerFactory = (context: HandlerContext) => ConnectionHandler;
 
 /** The connection calls `take` and `takeLocal` in the order of the commands. After true, the handler must answer or send. */
 export interface ConnectionHandler {
@@ -30,22 +29,6 @@ export interface HandlerContext {
   readonly access: Access;
   readonly connection: { readonly database: number; readonly isAllowedIn: boolean };
   readonly pipeline: HandlerPipeline;
-}
-
-/** A command without an answer. A handler may change its fields before it sends the command. */
-export interface PendingCommand {
-  readonly options: RunOptions;
-  words: Words;
-  /** The machine runs the command with the permissions of this user; empty: with all. */
-  user: string;
-  /** The command runs only if that user's sign-in still holds. */
-  stamp: SignInStamp | undefined;
-  /** The commit that the answer reflects; 0 if there is none. */
-  index: CommitIndex;
-  /** Gets the reply of the machine instead of the client, and must call `answer`, `suspend` or `complete`. */
-  onReply: ((reply: Reply) => void) | undefined;
-  /** Called when the answer is decided. That includes a time-out and the end of the connection. */
-  onEnd: (() => void) | undefined;
 }
 
 /** What a handler may do with a command that it took. The guarantees of `pipeline.ts` hold for all of it. */

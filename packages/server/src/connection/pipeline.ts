@@ -22,7 +22,8 @@ import {
   type TableEntry,
 } from "@quorate/machine";
 import { speaksFor } from "../access/guarded.ts";
-import { type Outcome, PAUSE_MS_MAX, type RunningReplica, type Words } from "../running-replica.ts";
+import { type Outcome, PAUSE_MS_MAX, type Words } from "../replica-api.ts";
+import { type RunningReplica } from "../running-replica.ts";
 import type { Ending, Entry, Make } from "./entry.ts";
 import { indeterminateText, isPassing, neverSent, notInTime, readFailed, refusalText, spaceRefusal } from "./errors.ts";
 import type { ConnectionHandler, HandlerPipeline } from "./extension.ts";

@@ -18,7 +18,7 @@ import {
   utf8,
 } from "@quorate/machine";
 import { speaksFor } from "../access/guarded.ts";
-import type { RunningReplica } from "../running-replica.ts";
+import type { ReplicaApi } from "../replica-api.ts";
 import type { Entry } from "./entry.ts";
 
 /** Longer than any key. */
@@ -27,12 +27,12 @@ const WORDS_MAX = 1024;
 const REPORT_MS = 10_000;
 
 export class Refusals {
-  readonly #replica: RunningReplica;
+  readonly #replica: ReplicaApi;
   #window = 0;
   /** Reports in this window, by user. */
   readonly #counts = new Map<string, number>();
 
-  constructor(replica: RunningReplica) {
+  constructor(replica: ReplicaApi) {
     this.#replica = replica;
   }
 

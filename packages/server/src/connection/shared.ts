@@ -1,10 +1,9 @@
 // The parts that all connections of a replica use. The replica owns one such object.
 import type { CommandTable, TableEntry } from "@quorate/machine";
-import { type Access, createAccess } from "../access/access.ts";
+import { type Access, type AccessHost, createAccess } from "../access/access.ts";
 import { SignedCommands } from "../access/signed-commands.ts";
 import { TenantConnections } from "../access/tenant-connections.ts";
-import type { RunningReplica } from "../running-replica.ts";
-import type { ConnectionExtension } from "./extension.ts";
+import type { HandlerFactory } from "./extension.ts";
 import { NameTable } from "./names.ts";
 import { Refusals } from "./refusals.ts";
 import { WorkQueue } from "./work-queue.ts";
@@ -13,21 +12,21 @@ export class SharedByConnections {
   /** For commands that the engine does not run: those of servers, and stale reads. */
   readonly work: WorkQueue = new WorkQueue();
   readonly ofTenants: TenantConnections = new TenantConnections();
-  readonly handlerFactories: readonly ReturnType<ConnectionExtension>[];
+  readonly handlerFactories: readonly HandlerFactory[];
   readonly refusals: Refusals;
   readonly signedCommands: SignedCommands;
   /** Writes without an answer. */
   openWrites = 0;
-  readonly #replica: RunningReplica;
+  readonly #replica: AccessHost;
   #trustedAccess: Access | undefined;
   #named: { readonly commands: CommandTable; readonly names: NameTable<TableEntry> } | undefined;
 
   /** The replica must already have its `commands` and `changes`. */
-  constructor(replica: RunningReplica, extensions: readonly ConnectionExtension[]) {
+  constructor(replica: AccessHost, handlerFactories: readonly HandlerFactory[]) {
     this.#replica = replica;
     this.refusals = new Refusals(replica);
     this.signedCommands = new SignedCommands(replica);
-    this.handlerFactories = extensions.map((extension) => extension(replica));
+    this.handlerFactories = handlerFactories;
   }
 
   get names(): NameTable<TableEntry> {

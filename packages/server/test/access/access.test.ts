@@ -7,7 +7,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import type { Access, AccessOptions } from "../../src/access/access.ts";
 import { costOf } from "../../src/access/secrets.ts";
 import { hashesToCheck, UserDirectory } from "../../src/access/user-directory.ts";
-import type { Outcome, Words } from "../../src/running-replica.ts";
+import type { Outcome, Words } from "../../src/replica-api.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 const replicas: SoloReplica[] = [];

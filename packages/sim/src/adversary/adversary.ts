@@ -7,7 +7,6 @@ import {
   Block,
   type BlockSignature,
   decodeMessage,
-  END,
   encodeMessage,
   encodeSignatures,
   FIXED_BYTES,
@@ -22,6 +21,7 @@ import {
   REFUSAL,
   readWord,
   SIGNATURE,
+  SYNC_DONE,
   withoutSignatures,
   withSignatures,
 } from "@quorate/engine/internals";
@@ -149,7 +149,7 @@ export class Adversary {
       for (let sent = 0; sent < BURST; sent++) this.#send(to, frame);
     }
     if (this.#coalition.does("false-snapshot"))
-      this.#send(to, encodeMessage({ kind: END, outcome: GONE, position: 0 }));
+      this.#send(to, encodeMessage({ kind: SYNC_DONE, outcome: GONE, position: 0 }));
   }
 
   /** Takes a frame that the runtime sends. Returns what is sent instead. */
@@ -300,7 +300,7 @@ export class Adversary {
           return { ...message, round: rounds([message.round])[0]!, rounds: rounds(message.rounds) };
         case FRONTIER:
           return { ...message, round: rounds([message.round])[0]! };
-        case END:
+        case SYNC_DONE:
           return { ...message, outcome: rng.pick([ALL, GONE]) };
         default:
           return message;

@@ -147,5 +147,5 @@ export function expensiveRequest({ members }: Committee, round: number, rng: Rng
 /** A keep-alive without its digest of the state. Other frames stay as they are. */
 export function withoutDigest(frame: Uint8Array, members: number): Uint8Array {
   const message = frame[0] === HEADS ? decodeMessage(frame, members) : undefined;
-  return message?.kind === HEADS ? encodeMessage({ ...message, checkpoint: 0, digest: "" }) : frame;
+  return message?.kind === HEADS ? encodeMessage({ ...message, digestIndex: 0, digest: "" }) : frame;
 }

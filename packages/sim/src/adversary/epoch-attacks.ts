@@ -1,12 +1,18 @@
 // What a Byzantine member does to the frames of its supervisor: false certificates, commits, states and positions.
-import { type CommitIndex, type Epoch, encodeEnd, endStatement, type MemberNumber } from "@quorate/core";
+import {
+  type CommitIndex,
+  type Epoch,
+  encodeEpochCertificate,
+  epochEndStatement,
+  type MemberNumber,
+} from "@quorate/core";
 import type { Keys } from "@quorate/engine";
 import {
   ATTESTATION,
   CHUNKS,
   decodeFrame,
-  END_CERTIFICATE,
-  END_SIGNATURE,
+  EPOCH_CERTIFICATE,
+  EPOCH_SIGNATURE,
   encodeFrame,
   FORWARD,
   FORWARDED,
@@ -37,7 +43,7 @@ export function tamperWith(bytes: Uint8Array, attacker: Attacker): Uint8Array | 
   const { coalition } = attacker;
   const frame = decodeFrame(bytes)!;
   if (coalition.does("silent")) return undefined;
-  const isProof = frame.kind === END_SIGNATURE || frame.kind === END_CERTIFICATE || frame.kind === ATTESTATION;
+  const isProof = frame.kind === EPOCH_SIGNATURE || frame.kind === EPOCH_CERTIFICATE || frame.kind === ATTESTATION;
   if (isProof && coalition.does("withhold", 0.5)) return undefined;
   if (coalition.does("forge", 0.5) || coalition.does("false-snapshot", 0.5))
     return encodeFrame(forged(frame, attacker));
@@ -96,8 +102,9 @@ export class StateMemory {
   #choose(indexMin: CommitIndex): OfferedState | undefined {
     const { coalition, epoch } = this.#attacker();
     if (!coalition.does("false-snapshot", 0.7) || indexMin > this.#replica.index + 100) return undefined;
-    const end = this.#replica.disk.ends.at(-1);
-    if (end !== undefined && epoch.start >= indexMin && coalition.rng.chance(0.5)) return endlessState(end);
+    const certificate = this.#replica.disk.certificates.at(-1);
+    if (certificate !== undefined && epoch.start >= indexMin && coalition.rng.chance(0.5))
+      return endlessState(certificate);
     const old = this.#remembered.find(({ claim }) => claim.last >= indexMin);
     if (old !== undefined && coalition.rng.chance(0.6)) return old;
     const machine = createMachine({ store: new MemoryStore() });
@@ -113,7 +120,7 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
   const own = epoch.members.find(({ publicKey }) => keys.owns(publicKey));
   if (own === undefined) return frame;
   switch (frame.kind) {
-    case END_SIGNATURE: {
+    case EPOCH_SIGNATURE: {
       // The member alone ends the epoch, and is the whole next committee.
       const next = {
         epoch: epoch.epoch + 1,
@@ -123,8 +130,8 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
         spares: [],
       };
       const header = { next, time: 0, digest: "00" };
-      const signatures = new Map([[own.number, keys.sign(own.publicKey, endStatement(CLUSTER, header))]]);
-      return { kind: END_CERTIFICATE, end: encodeEnd({ ...header, signatures }) };
+      const signatures = new Map([[own.number, keys.sign(own.publicKey, epochEndStatement(CLUSTER, header))]]);
+      return { kind: EPOCH_CERTIFICATE, certificate: encodeEpochCertificate({ ...header, signatures }) };
     }
     case OFFER:
       return {

@@ -6,7 +6,7 @@
 import type { AuthorIndex, Millis } from "@quorate/core";
 import {
   ATTEST,
-  END_SIGNATURE,
+  EPOCH_SIGNATURE,
   FOLLOW,
   FRONTIER_REQUEST,
   HEADS,
@@ -40,7 +40,7 @@ export const SILENCE: RacePlan = {
   waitMsMax: [FOR_EVER, FOR_EVER],
 };
 
-const REQUESTS = [TARGET_REQUEST, FRONTIER_REQUEST, RECOVERY_REQUEST, WANT, FOLLOW, ATTEST, END_SIGNATURE];
+const REQUESTS = [TARGET_REQUEST, FRONTIER_REQUEST, RECOVERY_REQUEST, WANT, FOLLOW, ATTEST, EPOCH_SIGNATURE];
 /** A member has worked on a request after this time. */
 const AFTER_MS = 1;
 

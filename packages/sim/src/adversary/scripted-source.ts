@@ -3,7 +3,7 @@ import {
   type CommitIndex,
   concatBytes,
   type Digest,
-  decodeEnd,
+  decodeEpochCertificate,
   decodeUtf8,
   encodeUtf8,
   type MemberNumber,
@@ -95,9 +95,9 @@ export class Stall {
   }
 }
 
-/** Claims to be the state of this End, and never ends. */
-export function endlessState(end: Uint8Array): OfferedState {
-  const { digest, next } = decodeEnd(end)!;
+/** Claims to be the state of this epoch certificate, and never ends. */
+export function endlessState(certificate: Uint8Array): OfferedState {
+  const { digest, next } = decodeEpochCertificate(certificate)!;
   return offeredState({ index: next.start, digest, piecesFrom: endlessEntries, close: () => undefined });
 }
 

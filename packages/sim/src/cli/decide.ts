@@ -1,4 +1,4 @@
-// `decide`: prints the verdict on each slot of DAG files, and the log.
+// `decide`: prints the decision on each slot of DAG files, and the log.
 import type { Command } from "commander";
 import { type DagAnswer, decideDag, parseDagFile } from "../dag-file/dag-file.ts";
 import { describeError, EXIT, type ExitCode } from "./exit-code.ts";
@@ -18,7 +18,7 @@ Example:
 
 export function decideCommand(command: Command, io: Io, finish: (code: ExitCode) => void): void {
   command
-    .description("print the verdict on each slot of DAG files, and the log")
+    .description("print the decision on each slot of DAG files, and the log")
     .argument("<files...>")
     .option("--json", "print JSON")
     .addHelpText("after", HELP)

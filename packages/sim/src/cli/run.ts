@@ -221,7 +221,7 @@ function isIncomplete({ short, undecided }: Outcome): boolean {
 function printOutcome(outcome: Outcome, scenarios: ScenarioRunner): string {
   const { reasons, short, stats, undecided, verdict } = outcome;
   const { latency } = stats;
-  const indented = (mark: string, text: string) => `  ${mark} ${text.replaceAll("\n", "\n    ")}`;
+  const indented = (event: string, text: string) => `  ${event} ${text.replaceAll("\n", "\n    ")}`;
   const done = [
     counted(stats.rounds, "round"),
     counted(stats.commits, "commit"),
@@ -251,7 +251,7 @@ function printOutcome(outcome: Outcome, scenarios: ScenarioRunner): string {
       ],
       ["faults", printCounts(stats.faults)],
       ["Byzantine", printCounts(stats.adversaries)],
-      ["marks", printCounts(stats.marks)],
+      ["rare paths", printCounts(stats.traceEvents)],
       ["trace", outcome.traceHash],
     ]),
     ...reasons.map((reason) => indented("✗", reason)),

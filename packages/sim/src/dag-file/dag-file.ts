@@ -99,23 +99,23 @@ export function parseBlocks(text: string, names: readonly string[]): readonly Bl
     return {
       author,
       round,
-      strong: parents.filter((parent) => parent.round === round - 1).map((parent) => parent.author),
-      same: votes.map((vote) => vote.author),
-      late: parents.filter((parent) => parent.round < round - 1 && parent.author !== author),
+      strongParents: parents.filter((parent) => parent.round === round - 1).map((parent) => parent.author),
+      sameRoundVotes: votes.map((vote) => vote.author),
+      weakParents: parents.filter((parent) => parent.round < round - 1 && parent.author !== author),
       hasCommands: head.endsWith("*"),
       previous,
     };
   });
 }
 
-/** The verdict on each slot, and the log. */
+/** The decision on each slot, and the log. */
 export function decideDag({ blocks, committee, rules }: DagFile): DagAnswer {
   const replica = new DagLog(committee, rules);
   for (const block of blocks) replica.add(block);
   replica.advance();
-  const { dag, log } = replica;
-  const slots = graphOf(committee, dag, log, 1).flatMap(({ blocks: made, round, slots: states }) =>
-    log.slots.of(round).map((author) => {
+  const { dag, committer } = replica;
+  const slots = graphOf(committee, dag, committer, 1).flatMap(({ blocks: made, round, slots: states }) =>
+    committer.slots.of(round).map((author) => {
       const state = states[author]!;
       const votes = made[author]?.votes;
       return { slot: nameOf({ author, round }, committee), state, because: reasonOf(state, votes, committee) };
@@ -154,8 +154,8 @@ function reasonOf(state: SlotState, votes: number | undefined, { thresholds: { q
 function checkParents(blocks: readonly BlockSpec[], committee: Committee): void {
   const { stakes, thresholds } = committee;
   for (const block of blocks) {
-    const { author, previous, round, strong } = block;
-    const parents = new Set(previous === round - 1 ? [author, ...strong] : strong);
+    const { author, previous, round, strongParents } = block;
+    const parents = new Set(previous === round - 1 ? [author, ...strongParents] : strongParents);
     const stake = [...parents].reduce((sum, member) => sum + stakes[member]!, 0);
     const name = nameOf(block, committee);
     if (round > 1 && stake < thresholds.quorum)
@@ -163,7 +163,7 @@ function checkParents(blocks: readonly BlockSpec[], committee: Committee): void 
         `${name}: its parents of round ${round - 1} hold stake ${stake}, and the parent quorum is ${thresholds.quorum}`,
       );
     const before = blocks.find((other) => other.author === author && other.round === round - 1);
-    const broken = before?.same.find((member) => !parents.has(member));
+    const broken = before?.sameRoundVotes.find((member) => !parents.has(member));
     if (broken !== undefined)
       throw new DagFileError(
         `${name}: ${nameOf({ author, round: round - 1 }, committee)} votes for ${nameOf({ author: broken, round: round - 1 }, committee)}, which must be a parent`,

@@ -4,7 +4,7 @@ import { DEFAULT_RULES, type Rules } from "@quorate/engine";
 import {
   addMember,
   Block,
-  CommitLog,
+  Committer,
   Dag,
   type EngineCommit,
   headerBytesMax,
@@ -20,11 +20,11 @@ export interface BlockName {
 /** A block without its commands. */
 export interface BlockSpec extends BlockName {
   /** Authors of its parents in the round before. */
-  readonly strong: readonly AuthorIndex[];
+  readonly strongParents: readonly AuthorIndex[];
   /** Authors of the blocks of its round that it votes for. */
-  readonly same: readonly AuthorIndex[];
+  readonly sameRoundVotes: readonly AuthorIndex[];
   /** Parents in older rounds, besides the author's previous block. */
-  readonly late?: readonly BlockName[];
+  readonly weakParents?: readonly BlockName[];
   /** The block has commands. */
   readonly hasCommands: boolean;
   /** Round of the author's previous block; 0 if there is none. */
@@ -36,12 +36,12 @@ export interface BlockSpec extends BlockName {
 /** Takes blocks, parents first, and commits. */
 export class DagLog {
   readonly dag: Dag;
-  readonly log: CommitLog;
+  readonly committer: Committer;
   readonly commits: EngineCommit[] = [];
 
   constructor(committee: Committee, rules: Partial<Rules> = {}) {
     this.dag = new Dag(committee);
-    this.log = new CommitLog(committee, { ...DEFAULT_RULES, ...rules }, this.dag);
+    this.committer = new Committer(committee, { ...DEFAULT_RULES, ...rules }, this.dag);
   }
 
   add(spec: BlockSpec): void {
@@ -52,26 +52,41 @@ export class DagLog {
       const parent = this.dag.get(round, author);
       if (parent !== undefined) parents.add(parent);
     };
-    for (const author of spec.strong) reach(spec.round - 1, author);
+    for (const author of spec.strongParents) reach(spec.round - 1, author);
     if (spec.previous > 0) reach(spec.previous, spec.author);
-    block.forEachLate(members, reach);
+    block.forEachWeakParent(members, reach);
     this.dag.add(block, [...parents]);
-    this.log.accepted(block);
+    this.committer.accepted(block);
   }
 
   advance(): void {
-    this.log.advance(this.commits);
+    this.committer.advance(this.commits);
   }
 }
 
 function makeBlock(spec: BlockSpec, members: number): Block {
-  const { author, late = [], hasCommands, previous, recovered = false, round, same, strong, time = 0 } = spec;
+  const {
+    author,
+    weakParents = [],
+    hasCommands,
+    previous,
+    recovered = false,
+    round,
+    sameRoundVotes,
+    strongParents,
+    time = 0,
+  } = spec;
   const [parents, votes] = [makeMask(members), makeMask(members)];
-  for (const other of strong) addMember(parents, other);
+  for (const other of strongParents) addMember(parents, other);
   if (previous > 0 && previous === round - 1) addMember(parents, author);
-  for (const other of [author, ...same]) addMember(votes, other);
+  for (const other of [author, ...sameRoundVotes]) addMember(votes, other);
   const bytes = new Uint8Array(headerBytesMax(members));
   const header = { epoch: 0, author, round, previous, time, commands: 0, recovered, tick: hasCommands };
-  const start = writeHeader(bytes, bytes.length, { ...header, strong: parents, same: votes, late }, members);
+  const start = writeHeader(
+    bytes,
+    bytes.length,
+    { ...header, strongParents: parents, sameRoundVotes: votes, weakParents },
+    members,
+  );
   return new Block(concatBytes([bytes.subarray(start)]), members);
 }

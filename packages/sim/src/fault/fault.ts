@@ -1,6 +1,6 @@
 // The faults of a scenario, as data.
 import type { AuthorIndex, Millis } from "@quorate/core";
-import type { Mark } from "@quorate/engine";
+import type { TraceEvent } from "@quorate/engine";
 
 export const CHANGES = ["add", "add", "replace", "replace", "remove", "stake", "rotate", "model"] as const;
 
@@ -45,12 +45,12 @@ export type Fault =
   | { readonly verb: "skew"; readonly member: AuthorIndex; readonly rate: number }
   /** Moves the wall clock. */
   | { readonly verb: "jump"; readonly member: AuthorIndex; readonly by: Millis }
-  /** For a while, multiplies the delay of its frames, and adds a duration to each turn of its process and to each sync. */
+  /** For a while, multiplies the delay of its frames, and adds a duration to each iteration of its process and to each sync. */
   | {
       readonly verb: "slow";
       readonly member: AuthorIndex;
       readonly factor: number;
-      readonly turnMs: Millis;
+      readonly iterationMs: Millis;
       readonly syncMs: Millis;
       readonly forMs: Millis;
     }
@@ -61,10 +61,15 @@ export type Fault =
       readonly member: AuthorIndex;
     }
   /**
-   * The next so many times that an honest replica reaches the mark, these faults follow. Their times count from that moment, and their
+   * The next so many times that an honest replica reaches the trace event, these faults follow. Their times count from that moment, and their
    * members from that replica: member 0 is the replica itself.
    */
-  | { readonly verb: "aim"; readonly mark: Mark; readonly times: number; readonly faults: readonly TimedFault[] };
+  | {
+      readonly verb: "aim";
+      readonly event: TraceEvent;
+      readonly times: number;
+      readonly faults: readonly TimedFault[];
+    };
 
 export type FaultVerb = Fault["verb"];
 

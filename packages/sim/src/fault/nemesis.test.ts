@@ -43,7 +43,7 @@ describe("the counts of faults", () => {
       { verb: "partition", groups: [[0], [1]] },
       { verb: "heal" },
       { verb: "lose", share: 0.01, forMs: 20 },
-      { verb: "slow", member: 0, factor: 5, turnMs: 1, syncMs: 1, forMs: 20 },
+      { verb: "slow", member: 0, factor: 5, iterationMs: 1, syncMs: 1, forMs: 20 },
       { verb: "crash-at", member: 2, action: 1, restartMs: 50 },
     ]);
     expect(faults).toEqual({ partition: 1, heal: 1, lose: 1, slow: 1, "crash-at": 1 });

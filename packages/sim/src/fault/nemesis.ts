@@ -3,7 +3,7 @@
 //
 // A fault is counted only if it changed something.
 import type { AuthorIndex, Composition, Millis } from "@quorate/core";
-import type { Mark } from "@quorate/engine";
+import type { TraceEvent } from "@quorate/engine";
 import { Racer, randomRace, SILENCE } from "../adversary/racer.ts";
 import type { DiskModel } from "../world/disk.ts";
 import type { Replica } from "../world/replica.ts";
@@ -13,9 +13,9 @@ import type { Ending, Fate } from "./ending.ts";
 import { type Fault, type FaultVerb, printFault, shiftFault, type TimedFault } from "./fault.ts";
 import { Operator } from "./operator.ts";
 
-type Speed = Pick<Extract<Fault, { readonly verb: "slow" }>, "factor" | "syncMs" | "turnMs">;
+type Speed = Pick<Extract<Fault, { readonly verb: "slow" }>, "factor" | "syncMs" | "iterationMs">;
 
-const RIGHT_SPEED: Speed = { factor: 1, syncMs: 0, turnMs: 0 };
+const RIGHT_SPEED: Speed = { factor: 1, syncMs: 0, iterationMs: 0 };
 
 const ROUND_CHECK_MS = 1;
 
@@ -35,7 +35,7 @@ export class Nemesis {
   /** Replicas that start only after `Ending.lateMs`. */
   readonly #late = new Set<AuthorIndex>();
   readonly #retired = new Set<AuthorIndex>();
-  #aims: { readonly mark: Mark; readonly faults: readonly TimedFault[]; left: number }[] = [];
+  #aims: { readonly event: TraceEvent; readonly faults: readonly TimedFault[]; left: number }[] = [];
   #hasEnded = false;
   /** Number of effective faults by verb, and of effective fates. */
   readonly applied: Map<FaultVerb | `ends-${Fate | "idle"}`, number> = new Map();
@@ -66,17 +66,17 @@ export class Nemesis {
     this.applied.set(name, (this.applied.get(name) ?? 0) + 1);
   }
 
-  /** An honest replica has reached a mark: starts the faults that are aimed at it. */
-  marked(member: AuthorIndex, mark: Mark): void {
+  /** An honest replica has reached a trace event: starts the faults that are aimed at it. */
+  traced(member: AuthorIndex, event: TraceEvent): void {
     const { events, replicas } = this.#world;
     // The process of a retired replica ends.
-    if (mark === "member-retired" || mark === "follower-removed")
+    if (event === "member-retired" || event === "follower-removed")
       events.after(0, () => {
         this.#retired.add(member);
         replicas[member]!.crash();
       });
     for (const aim of this.#aims) {
-      if (aim.mark !== mark || aim.left === 0) continue;
+      if (aim.event !== event || aim.left === 0) continue;
       aim.left -= 1;
       this.#count("aim");
       // An aim from before the ending must not strike after it.
@@ -168,7 +168,7 @@ export class Nemesis {
         return changed(this.#block((a, b) => group(a) >= 0 && group(b) >= 0 && group(a) !== group(b), true));
       }
       case "aim":
-        this.#aims.push({ mark: fault.mark, faults: fault.faults, left: fault.times });
+        this.#aims.push({ event: fault.event, faults: fault.faults, left: fault.times });
         // Counted when it hits.
         return undefined;
       case "change":
@@ -268,9 +268,9 @@ export class Nemesis {
     else events.after(ROUND_CHECK_MS, () => this.#releaseAfterRounds(replica, fault));
   }
 
-  #slow(replica: Replica, { factor, syncMs, turnMs }: Speed): void {
+  #slow(replica: Replica, { factor, syncMs, iterationMs }: Speed): void {
     this.#world.network.slow(replica.self, factor);
-    replica.turnMs = turnMs;
+    replica.iterationMs = iterationMs;
     replica.disk.model = { ...this.#disk, syncMs: this.#disk.syncMs + syncMs };
   }
 

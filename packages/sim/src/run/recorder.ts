@@ -1,7 +1,7 @@
 // Records a run for the checkers: the log of each honest replica, the time at which it applied each command, failed replicas, and the
 // largest sizes of data structures.
 import type { AuthorIndex, CommitIndex, Digest, Epoch, Millis } from "@quorate/core";
-import { BLOCK_KIND, isProposal, type Mark, type MarkFacts, type RuntimeStatus } from "@quorate/engine";
+import { BLOCK_KIND, isProposal, type RuntimeStatus, type TraceEvent, type TraceFacts } from "@quorate/engine";
 import { readWord } from "@quorate/engine/internals";
 import type { AppliedCommand, CommandName, LogEntry, MemorySample, ReplicaLog } from "../checkers/types.ts";
 import type { MachineClients } from "../machine/machine-workload.ts";
@@ -9,7 +9,7 @@ import type { Scenario } from "../scenario/scenario.ts";
 import type { Replica, ReplicaObserver, StartKind } from "../world/replica.ts";
 import type { AppliedCommit } from "../world/state.ts";
 import { Chains } from "./chains.ts";
-import { MarkCounts } from "./marks.ts";
+import { EventCounts } from "./event-counts.ts";
 import { TransferChecks } from "./transfer-checks.ts";
 
 /** A replica that stopped because of an error. */
@@ -40,19 +40,19 @@ export class RunRecorder implements ReplicaObserver {
   starts: Record<StartKind, number> = { new: 0, restart: 0, "lost-disk": 0 };
   restores = 0;
   crashes = 0;
-  readonly marks: MarkCounts;
+  readonly traceEvents: EventCounts;
   /** By the number of the epoch. */
   readonly #epochs = new Map<number, { readonly epoch: Epoch; readonly chains: Chains }>();
   readonly transfers: TransferChecks;
   readonly #byzantine: readonly AuthorIndex[];
-  /** Called for each mark of an honest replica. */
-  onMark: (member: AuthorIndex, mark: Mark) => void = () => undefined;
+  /** Called for each trace event of an honest replica. */
+  onEvent: (member: AuthorIndex, event: TraceEvent) => void = () => undefined;
   /** Called once for each commit. */
   onCommit: (commit: AppliedCommit) => void = () => undefined;
 
   constructor({ adversaries, rules, spares, stakes }: Scenario, now: () => Millis, clients: () => MachineClients) {
     const members = stakes.length + spares;
-    this.marks = new MarkCounts(Object.keys(rules).length === 0);
+    this.traceEvents = new EventCounts(Object.keys(rules).length === 0);
     this.#byzantine = adversaries.members;
     this.transfers = new TransferChecks(now, (text) => void this.violations.add(text));
     this.#now = now;
@@ -108,16 +108,16 @@ export class RunRecorder implements ReplicaObserver {
     this.transfers.refused(self, cause);
   }
 
-  marked({ runtime, self }: Replica, mark: Mark, facts: MarkFacts): void {
+  traced({ runtime, self }: Replica, event: TraceEvent, facts: TraceFacts): void {
     const { member } = facts;
-    this.transfers.marked(self, mark, facts);
-    if (mark === "epoch-ended") this.#noteEpoch(runtime!.epoch);
+    this.transfers.traced(self, event, facts);
+    if (event === "epoch-ended") this.#noteEpoch(runtime!.epoch);
     if (!this.#byzantine.includes(member as AuthorIndex)) {
-      if (mark === "frame-malformed") this.violations.add(`the honest member ${member} sent a malformed frame`);
-      if (mark === "member-ignored") this.violations.add(`the honest member ${member} is ignored`);
+      if (event === "frame-malformed") this.violations.add(`the honest member ${member} sent a malformed frame`);
+      if (event === "member-ignored") this.violations.add(`the honest member ${member} is ignored`);
     }
-    this.marks.marked(self, mark);
-    this.onMark(self, mark);
+    this.traceEvents.traced(self, event);
+    this.onEvent(self, event);
   }
 
   #noteEpoch(epoch: Epoch): void {
@@ -137,11 +137,11 @@ export class RunRecorder implements ReplicaObserver {
     if (this.#byzantine.includes(from) || frame[0] !== BLOCK_KIND) return;
     const { chains, epoch } = this.#epochs.get(readWord(frame, 4)) ?? {};
     chains?.arrived(indexIn(epoch!, from), frame);
-    if (isProposal(frame)) this.marks.proposed(from);
+    if (isProposal(frame)) this.traceEvents.proposed(from);
   }
 
   crashed({ self }: Replica): void {
-    this.marks.crashed(self);
+    this.traceEvents.crashed(self);
     this.crashes += 1;
   }
 

@@ -49,7 +49,7 @@ export interface RunStats {
   readonly faults: Readonly<Record<string, number>>;
   readonly adversaries: Readonly<Record<string, number>>;
   /** How often honest replicas took each rare path. */
-  readonly marks: Readonly<Record<string, number>>;
+  readonly traceEvents: Readonly<Record<string, number>>;
   /** Counts of the workload. */
   readonly counts: Readonly<Record<string, number>>;
 }
@@ -97,7 +97,7 @@ function statsOf(run: ScenarioRun): RunStats {
     snapshots: recorder.restores,
     faults: sortedCounts(run.nemesis.applied),
     adversaries: sortedCounts(world.coalition.acts),
-    marks: sortedCounts(recorder.marks.counts),
+    traceEvents: sortedCounts(recorder.traceEvents.counts),
     counts: run.clients.counts,
   };
 }

@@ -85,7 +85,7 @@ export class ScenarioRun implements WorkloadHost {
       ...(sink === undefined ? {} : { sink }),
     });
     this.nemesis = new Nemesis(this.world);
-    this.recorder.onMark = (member, mark) => this.nemesis.marked(member, mark);
+    this.recorder.onEvent = (member, event) => this.nemesis.traced(member, event);
     this.replicas = this.world.honest;
     this.spec = scenario.workload;
     this.rng = this.world.rng.fork("clients");

@@ -1,6 +1,6 @@
 // Checks each target, each copy and each promotion. The checker of agreement compares the digest of each restored state.
 import type { AuthorIndex, CommitIndex, LearnerMember, Millis } from "@quorate/core";
-import type { Mark, MarkFacts } from "@quorate/engine";
+import type { TraceEvent, TraceFacts } from "@quorate/engine";
 import { SnapshotError } from "@quorate/machine";
 import type { Replica } from "../world/replica.ts";
 
@@ -43,12 +43,12 @@ export class TransferChecks {
     this.#newest = { index, learners: membership.learners };
   }
 
-  marked(self: AuthorIndex, mark: Mark, { commit, manifest, member }: MarkFacts): void {
-    if (mark === "snapshot-served")
+  traced(self: AuthorIndex, event: TraceEvent, { commit, manifest, member }: TraceFacts): void {
+    if (event === "snapshot-served")
       this.#pinned.set(Number(member), (this.#pinned.get(Number(member)) ?? new Set<number>()).add(Number(commit)));
-    if (mark !== "snapshot-chosen") return;
+    if (event !== "snapshot-chosen") return;
     this.#hasProvenManifest.set(self, manifest === "proven");
-    // An unproven manifest belongs to the state of an End.
+    // An unproven manifest belongs to the state of an epoch certificate.
     if (this.checksTargets && manifest === "proven" && this.#pinned.get(self)?.has(Number(commit)) !== true)
       this.#fail(
         `target: at ${this.#now().toFixed(0)} ms, replica ${self} chose commit ${commit}, which no honest member has pinned for it`,

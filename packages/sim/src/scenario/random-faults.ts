@@ -1,6 +1,6 @@
 // Random schedules of faults. Each fault with a duration has its own end, so that faults can overlap.
 import type { AuthorIndex, Millis } from "@quorate/core";
-import type { Mark } from "@quorate/engine";
+import type { TraceEvent } from "@quorate/engine";
 import type { Fault, FaultVerb, TimedFault } from "../fault/fault.ts";
 import type { Rng } from "../rng.ts";
 
@@ -31,7 +31,7 @@ export const STRIKES: readonly Strike[] = [
 ];
 
 /** The transitions at which faults are aimed. */
-const TARGETS: readonly Mark[] = [
+const TARGETS: readonly TraceEvent[] = [
   "recovery-started",
   "recovery-resumed",
   "recovery-rejoining",
@@ -153,8 +153,8 @@ export const STALLED_SNAPSHOT: TimedFault = aimAt("snapshot-chosen", [
   [5_500, { verb: "release", from: [0] }],
 ]);
 
-function aimAt(mark: Mark, strikes: Strikes): TimedFault {
-  return { at: 0, fault: { verb: "aim", mark, times: 1, faults: strikes.map(([at, fault]) => ({ at, fault })) } };
+function aimAt(event: TraceEvent, strikes: Strikes): TimedFault {
+  return { at: 0, fault: { verb: "aim", event, times: 1, faults: strikes.map(([at, fault]) => ({ at, fault })) } };
 }
 
 /** Faults that wait from the start for transitions. */
@@ -171,7 +171,7 @@ function randomAim(members: number, lasts: Millis, rng: Rng): Fault {
     at: delay + at,
     fault,
   }));
-  return { verb: "aim", mark: rng.pick(TARGETS), times: 1 + rng.integer(3), faults };
+  return { verb: "aim", event: rng.pick(TARGETS), times: 1 + rng.integer(3), faults };
 }
 
 /** Sorts faults by time. */
@@ -241,8 +241,8 @@ function strike(
     case "jump":
       return [[0, { verb, member, by: Math.round((rng.next() - 0.5) * 4_000) }]];
     case "slow": {
-      const [factor, turnMs, syncMs] = [1 + rng.integer(20), rng.integer(10), rng.integer(30)];
-      return [[0, { verb, member, factor, turnMs, syncMs, forMs: lasts }]];
+      const [factor, iterationMs, syncMs] = [1 + rng.integer(20), rng.integer(10), rng.integer(30)];
+      return [[0, { verb, member, factor, iterationMs, syncMs, forMs: lasts }]];
     }
   }
 }

@@ -1,5 +1,5 @@
 // The random scenario of a seed, in which an operator also changes the members and the observers, and epochs run out of rounds.
-import type { Mark } from "@quorate/engine";
+import type { TraceEvent } from "@quorate/engine";
 import { CHANGES, type Fault, OBSERVER_CHANGES, type TimedFault } from "../fault/fault.ts";
 import { createRng, type Rng } from "../rng.ts";
 import { inOrder } from "./random-faults.ts";
@@ -12,7 +12,7 @@ const SPARES = 4;
  * epoch before that, so the probes themselves would keep the member from serving. Real epochs have 2^30 rounds.
  */
 const PROBED_ROUNDS_MIN = 12;
-const MARKS: readonly Mark[] = ["end-signed", "epoch-ended", "epoch-started", "follower-snapshot-restored"];
+const MARKS: readonly TraceEvent[] = ["end-signed", "epoch-ended", "epoch-started", "follower-snapshot-restored"];
 
 export function randomMemberScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   const rng = createRng(seed).fork("members");
@@ -25,7 +25,7 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
   });
   const aims = Array.from({ length: rng.integer(4) }, (): TimedFault => {
     const faults = [{ at: rng.pick([0, 0, 1, 10]), fault: blow(replicas, chaosMs[0] / 4, rng) }];
-    return { at: 0, fault: { verb: "aim", mark: rng.pick(MARKS), times: 1 + rng.integer(4), faults } };
+    return { at: 0, fault: { verb: "aim", event: rng.pick(MARKS), times: 1 + rng.integer(4), faults } };
   });
   // The operator changes nothing after it has added spares, because it could not foresee the committee.
   const sparesAt = rng.fork("spares").chance(0.3) ? chaosMs[0] * 0.2 : Number.POSITIVE_INFINITY;
@@ -74,7 +74,7 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
   };
 }
 
-/** Member 0 is the replica that has reached the mark. */
+/** Member 0 is the replica that has reached the trace event. */
 function blow(replicas: number, restartMsMax: number, rng: Rng): Fault {
   const member = rng.chance(0.7) ? 0 : rng.integer(replicas);
   const restartMs = Math.round(rng.next() * restartMsMax);

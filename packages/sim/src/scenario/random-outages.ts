@@ -20,7 +20,7 @@ const BYZANTINE_EVERY = 3;
 /** The other faults start within this time. */
 const FAULTS_MS: Millis = 400;
 /** The steps of a return at which a replica can lose power again. */
-const RETURN_MARKS = [
+const RETURN_EVENTS = [
   "snapshot-served",
   "snapshot-chosen",
   "snapshot-copied",
@@ -83,7 +83,7 @@ function secondOutage(rng: Rng): readonly TimedFault[] {
     ? { verb: "blackout", restartMs }
     : { verb: "crash-at", member: 0, action: 1 + rng.integer(6), restartMs };
   const faults = [{ at: rng.pick([0, 0, 0.2, 3, 12]), fault }];
-  return [{ at: 0, fault: { verb: "aim", mark: rng.pick(RETURN_MARKS), times: 1, faults } }];
+  return [{ at: 0, fault: { verb: "aim", event: rng.pick(RETURN_EVENTS), times: 1, faults } }];
 }
 
 /** Each write makes one commit, and takes at least one round. The writes end with the faults. */

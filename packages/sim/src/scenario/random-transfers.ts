@@ -1,6 +1,6 @@
 // Random scenarios in which one replica must catch up: a member that was away or has lost its disk, a learner, or an observer.
 // Links have a bandwidth. The load and the attackers continue until that replica has caught up.
-import { type AuthorIndex, decodeEnd, type Millis } from "@quorate/core";
+import { type AuthorIndex, decodeEpochCertificate, type Millis } from "@quorate/core";
 import { TARGET_REQUEST } from "@quorate/engine/internals";
 import type { Behaviour } from "../adversary/adversary.ts";
 import { COSIGNER_RACE, cosign, randomCosignPlan } from "../adversary/cosigner.ts";
@@ -79,8 +79,8 @@ function aimed(rng: Rng): TimedFault {
     { verb: "reboot", member },
   ];
   const faults = [{ at: rng.pick([0, 30, 100]), fault: rng.pick(blows) }];
-  const mark = rng.pick(["snapshot-chosen", "snapshot-chosen", "snapshot-served", "snapshot-copied"] as const);
-  return { at: 0, fault: { verb: "aim", mark, times: 1 + rng.integer(2), faults } };
+  const event = rng.pick(["snapshot-chosen", "snapshot-chosen", "snapshot-served", "snapshot-copied"] as const);
+  return { at: 0, fault: { verb: "aim", event, times: 1 + rng.integer(2), faults } };
 }
 
 function arrival(role: Role, at: Millis): readonly TimedFault[] {
@@ -187,20 +187,20 @@ function distant(rng: Rng): Partial<Scenario> {
   };
 }
 
-/** A member becomes faulty after a change to Byzantine mode. It hides the End, and uses its key of the old epoch. */
+/** A member becomes faulty after a change to Byzantine mode. It hides the epoch certificate, and uses its key of the old epoch. */
 function turncoat(rng: Rng): Partial<Scenario> {
   const role = rng.pick<Role>(["away", "wiped", "learner", "observer"]);
   const victim = role === "away" || role === "wiped" ? AWAY : NEWCOMER;
   const [ahead, revealMs] = [rng.pick([-1, 0, 1, 300]), rng.pick([0, 300, 1_000])];
   const reboots = Array.from({ length: rng.integer(3) }, (): TimedFault => {
-    const mark = rng.pick([
+    const event = rng.pick([
       "epoch-ended",
       "follower-state-discarded",
       "snapshot-copied",
       "follower-snapshot-restored",
     ] as const);
     const faults = [{ at: rng.pick([0, 0, 5, 60]), fault: { verb: "reboot", member: 0 } } as const];
-    return { at: 2_000, fault: { verb: "aim", mark, times: 1, faults } };
+    return { at: 2_000, fault: { verb: "aim", event, times: 1, faults } };
   });
   const isEndless = rng.chance(0.2);
   const joining: TimedFault = {
@@ -220,22 +220,22 @@ function turncoat(rng: Rng): Partial<Scenario> {
       const { network, replicas } = run.world;
       const replica = replicas[victim]!;
       const attack = (): void => {
-        const end = replicas[FAULTY]!.disk.ends.at(-1)!;
-        const { next } = decodeEnd(end)!;
+        const certificate = replicas[FAULTY]!.disk.certificates.at(-1)!;
+        const { next } = decodeEpochCertificate(certificate)!;
         const state = forgeState(run, next.start + ahead);
         if (role === "wiped") replica.disk.replace();
         for (const { self } of replicas) if (self !== FAULTY && self !== victim) network.block(self, victim, true);
-        const choose = () => (isEndless ? { ...endlessState(end), claim: state.claim } : state);
+        const choose = () => (isEndless ? { ...endlessState(certificate), claim: state.claim } : state);
         const stop = supplySnapshots(run, { round: FAR_ROUND, stallMs: isEndless ? 2_000 : 0, choose, victim });
         const reveal = (): void => {
           when(run, () => !isEndless || replica.index >= next.start, stop);
           // An observer stops if the false state lacks it.
           replica.start();
           run.after(revealMs, () => network.heal());
-          // Without the End, no rule protects the replica.
+          // Without the epoch certificate, no rule protects the replica.
           when(
             run,
-            () => replica.disk.ends.length > 0,
+            () => replica.disk.certificates.length > 0,
             () => keepReading(run, victim),
           );
         };
@@ -244,7 +244,7 @@ function turncoat(rng: Rng): Partial<Scenario> {
       };
       run.submit(WRITER, ["SET", "owner", "honest"]);
       run.after(920, () => run.submit(WRITER, ["SET", "later", 1]));
-      run.after(2_000, () => when(run, () => replicas[FAULTY]!.disk.ends.length > 0, attack));
+      run.after(2_000, () => when(run, () => replicas[FAULTY]!.disk.certificates.length > 0, attack));
       forgetDiscardedStates(run, victim);
     },
     check: (run) => [

@@ -1,7 +1,7 @@
 // The disk of one member: the log, and the last state that was written. What is not synced when the process crashes is lost
 // from some point on.
 import { concatBytes, type Millis, Reader, type Round } from "@quorate/core";
-import type { Log, LogRecord, StateSnapshot } from "@quorate/engine";
+import type { BlockLog, LogRecord, StateSnapshot } from "@quorate/engine";
 import { byteString, type Machine, MemoryStore, piecesFrom } from "@quorate/machine";
 import type { Rng } from "../rng.ts";
 import type { Events } from "./events.ts";
@@ -29,7 +29,7 @@ export class DiskFullError extends Error {
   override readonly name: string = "DiskFullError";
 }
 
-export class Disk implements Log {
+export class Disk implements BlockLog {
   readonly #events: Events;
   readonly #rng: Rng;
   model: DiskModel;
@@ -37,8 +37,8 @@ export class Disk implements Log {
   state: ReturnType<Machine["snapshot"]> | undefined;
   /** The bytes that an unfinished restore has written. */
   restoring: Uint8Array[] = [];
-  /** The End certificates. */
-  ends: Uint8Array[] = [];
+  /** The epoch certificates. */
+  certificates: Uint8Array[] = [];
   /** The id of the log. */
   directory = "";
   #directories = 0;
@@ -185,7 +185,7 @@ export class Disk implements Log {
     this.#generation += 1;
     this.#reads = 0;
     this.records = [];
-    this.ends = [];
+    this.certificates = [];
     this.renewDirectory();
     this.loseState();
     this.#forgotten = 0;

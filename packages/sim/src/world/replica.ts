@@ -16,11 +16,11 @@ import {
   type Channel,
   createSupervisor,
   type MachineAdapter,
-  type Mark,
-  type MarkFacts,
   type Rules,
   type Supervisor,
   type SupervisorPorts,
+  type TraceEvent,
+  type TraceFacts,
   type Tuning,
 } from "@quorate/engine";
 import { byteString, bytesOf, type Cluster, type Machine, packReply, type Reply, unpackReply } from "@quorate/machine";
@@ -46,7 +46,7 @@ export interface ReplicaObserver {
   /** The machine has refused the state of another member. */
   refused(replica: Replica, cause: unknown): void;
   /** The engine took a rare path. */
-  marked(replica: Replica, mark: Mark, facts: MarkFacts): void;
+  traced(replica: Replica, event: TraceEvent, facts: TraceFacts): void;
   received(replica: Replica, from: AuthorIndex, frame: Uint8Array): void;
   crashed(replica: Replica): void;
   /** The runtime or the state machine threw an error, and the process ended. */
@@ -96,8 +96,8 @@ class Crash extends Error {
   }
 }
 
-/** Longest time from an input to the turn that works on it. */
-const TURN_MS = 0.03;
+/** Longest time from an input to the iteration that works on it. */
+const ITERATION_DELAY_MS = 0.03;
 /** A timer that fires a little early is set again. */
 const TIMER_STEP_MS = 0.001;
 /** No flush can end during one call of the process. With more attempts to apply a commit, that call would never return. */
@@ -138,8 +138,8 @@ export class Replica implements Endpoint {
   levelMax: Level = LEVEL_MAX;
   /** The settings for the next start. */
   tuning: Tuning;
-  /** Additional duration of each turn. */
-  turnMs: Millis = 0;
+  /** Additional duration of each iteration. */
+  iterationMs: Millis = 0;
   #busyUntil: Millis = 0;
   #crashIn = Number.POSITIVE_INFINITY;
   #afterCrash: () => void = () => undefined;
@@ -193,7 +193,7 @@ export class Replica implements Endpoint {
     this.#enter(() => {
       const options = { cluster: cluster.id, first: cluster.first, directory: disk.directory, rules, tuning };
       this.#runtime = createSupervisor<Reply>(options, this.#ports());
-      this.#runtime.start({ records: disk.records.slice(), ends: disk.ends.slice() });
+      this.#runtime.start({ records: disk.records.slice(), certificates: disk.certificates.slice() });
     });
     wire.connect();
   }
@@ -324,9 +324,9 @@ export class Replica implements Endpoint {
     const later = this.#later;
     return {
       keys: toyKeys(this.publicKeys),
-      keepEnd: (end) => {
+      keepCertificate: (certificate) => {
         this.#act();
-        disk.ends.push(end);
+        disk.certificates.push(certificate);
         this.#act();
       },
       execute: (command, answer) =>
@@ -334,21 +334,21 @@ export class Replica implements Endpoint {
           reply: (reply) => answer({ kind: "done", index: this.index, reply: bytesOf(packReply(reply)) }),
           fail: (outcome) => answer({ kind: outcome === "unknown" ? "unknown" : "refused" }),
         }),
-      mark: (mark, facts) => {
-        trace.line(self, () => `${mark} ${JSON.stringify(facts)}`);
-        observer.marked?.(this, mark, facts);
+      trace: (event, facts) => {
+        trace.line(self, () => `${event} ${JSON.stringify(facts)}`);
+        observer.traced?.(this, event, facts);
       },
       loop: {
         now: () => clock.monotonic,
         wall: () => clock.wall,
         defer: (run) => {
-          const start = Math.max(events.now + TURN_MS * rng.next(), this.#busyUntil);
-          this.#busyUntil = start + this.turnMs;
+          const start = Math.max(events.now + ITERATION_DELAY_MS * rng.next(), this.#busyUntil);
+          this.#busyUntil = start + this.iterationMs;
           events.at(start, later(run));
         },
         wakeAt: (time, run) => this.#setTimer(++this.#timer, time, later(run)),
       },
-      log: {
+      blockLog: {
         append: (round, bytes) => {
           this.#act();
           trace.add(EVENT.append, self, round, bytes.length);

@@ -8,7 +8,7 @@ import {
   auditTo,
   Connection,
   clientCertificate,
-  type Log,
+  type Logger,
   NO_SIGN_IN,
   type RunningReplica,
   type SignIn,
@@ -53,16 +53,16 @@ const hashOf = (token: string): string => createHash("sha256").update(token).dig
 export class Callers {
   readonly #replica: RunningReplica;
   readonly #access: Access;
-  readonly #log: Log;
+  readonly #logger: Logger;
   /** The calls of a client do not wait for each other, so each command has a connection to itself. */
   readonly #idle: Connection[] = [];
   /** By the token. An entry is valid while the users do not change. */
   readonly #tokens = new Map<string, Token>();
 
-  constructor(replica: RunningReplica, access: Access, log: Log) {
+  constructor(replica: RunningReplica, access: Access, logger: Logger) {
     this.#replica = replica;
     this.#access = access;
-    this.#log = log;
+    this.#logger = logger;
   }
 
   /** The user of the token, of the certificate, or of clients that need not sign in. Throws or rejects with a `Status`. */
@@ -90,7 +90,9 @@ export class Callers {
     });
     const checked = name === undefined ? undefined : this.#access.permissionsOf(name)?.user;
     if (checked === undefined) {
-      auditTo(this.#log, { server: "etcd", remote: client.address })("a sign-in failed", { user: user.slice(0, 64) });
+      auditTo(this.#logger, { server: "etcd", remote: client.address })("a sign-in failed", {
+        user: user.slice(0, 64),
+      });
       throw etcdError("wrongPassword");
     }
     const token = randomBytes(24).toString("base64url");
@@ -140,12 +142,12 @@ export class Callers {
   }
 
   #connect(): Connection {
-    const [replica, access, log] = [this.#replica, this.#access, this.#log];
+    const [replica, access, logger] = [this.#replica, this.#access, this.#logger];
     const connection: Connection = new Connection({
       replica,
       access,
-      audit: auditTo(log, { server: "etcd" }),
-      onDefect: (error) => log.error({ server: "etcd", error: String(error) }, "a command failed"),
+      audit: auditTo(logger, { server: "etcd" }),
+      onDefect: (error) => logger.error({ server: "etcd", error: String(error) }, "a command failed"),
       onBroken: () => connection.close(),
     });
     return connection;

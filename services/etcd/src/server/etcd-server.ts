@@ -11,7 +11,7 @@ import {
   HELD_BYTES_MAX,
   type Instruments,
   type Listen,
-  type Log,
+  type Logger,
   MemberUrls,
   printAddress,
   type ServerHost,
@@ -78,7 +78,7 @@ class EtcdServer implements ClientServer {
   readonly #clients: Clients;
   readonly #listener: Listener;
   readonly #guard: SiteGuard;
-  readonly #log: Log;
+  readonly #logger: Logger;
   readonly #requests: Counter;
   readonly #refused: (reason: string, client: string) => void;
   /** The calls that can last, and whether each has asked for a leader. */
@@ -90,13 +90,13 @@ class EtcdServer implements ClientServer {
   #closing: Promise<void> | undefined;
 
   constructor(options: EtcdServerOptions) {
-    const { access, hosts = [], instruments, listen, log, others = new Map(), replica, tls } = options;
+    const { access, hosts = [], instruments, listen, logger, others = new Map(), replica, tls } = options;
     const countRefusal = countRefusals(instruments, this.name);
     this.#refused = (reason, remote) => {
       countRefusal(reason);
-      log.warn({ server: this.name, reason, remote }, "refused a request");
+      logger.warn({ server: this.name, reason, remote }, "refused a request");
     };
-    this.#log = log;
+    this.#logger = logger;
     this.#clients = new Clients({ ...DEFAULT_LIMITS, ...options.limits }, options.nextClientId, this.#refused);
     this.#guard = new SiteGuard({ service: this.name, host: listen.host, hosts });
     this.#listener = new Listener({
@@ -109,7 +109,7 @@ class EtcdServer implements ClientServer {
     this.#parts = {
       replica,
       access,
-      callers: new Callers(replica, access, log),
+      callers: new Callers(replica, access, logger),
       watches: new Watches(
         (...read) => readStale(replica, ...read),
         () => (this.#pumping ??= setImmediate(() => this.#pump())),
@@ -154,7 +154,7 @@ class EtcdServer implements ClientServer {
   async open({ listen, progress = 5 }: EtcdServerOptions): Promise<void> {
     const { replica, urls, watches } = this.#parts;
     const { address: host, port } = await this.#listener.open(listen, ({ message }) =>
-      this.#log.error({ server: this.name, error: message }, "the etcd server failed"),
+      this.#logger.error({ server: this.name, error: message }, "the etcd server failed"),
     );
     this.address = printAddress({ host, port });
     urls.open({ host: listen.host, port });
@@ -267,7 +267,7 @@ class EtcdServer implements ClientServer {
 
   #reportDefect(error: unknown, method: string): Status {
     const facts = { server: this.name, method, error: String(error), stack: (error as Error)?.stack };
-    this.#log.error(facts, "a request failed");
+    this.#logger.error(facts, "a request failed");
     return new Status("INTERNAL", "the replica failed to handle this request; see its log for the cause");
   }
 

@@ -16,7 +16,7 @@ export async function openServer({ tls, ...settings }: EtcdSettings & Partial<Pi
   const server = await startEtcdServer({
     ...host,
     ...settings,
-    log: { ...host.log, error: (facts) => errors.push(facts) },
+    logger: { ...host.logger, error: (facts) => errors.push(facts) },
   });
   atEnd(async () => {
     await server.close();

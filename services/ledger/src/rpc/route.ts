@@ -139,7 +139,7 @@ class RpcSession implements RouteSession {
       answer = `{"jsonrpc":"2.0","id":${JSON.stringify(id)},"result":${await this.#run(method, params ?? [], results)}}`;
     } catch (error) {
       if (!(error instanceof RpcError))
-        this.#context.host.log.error(
+        this.#context.host.logger.error(
           { route: "/eth", error: String(error), stack: (error as Error).stack },
           "a request failed",
         );

@@ -39,7 +39,7 @@ export function attestOwn(replica: RunningReplica, term: unknown, number: unknow
   return kept.get(id);
 }
 
-export function startValidator({ instruments, log, replica }: RouteHost): void {
+export function startValidator({ instruments, logger, replica }: RouteHost): void {
   const help = "Answers to roll calls, and attestations of handovers, that this replica has submitted.";
   const duties = instruments.counter("stake_duties_total", help, ["kind", "outcome"]);
   let [readIndex, dueAt] = [-1, 0];
@@ -61,7 +61,7 @@ export function startValidator({ instruments, log, replica }: RouteHost): void {
     replica.submit(submission, (outcome) => {
       const isTaken = outcome.kind === "reply" && outcome.reply.kind !== "error";
       duties.inc({ kind, outcome: isTaken ? "taken" : "lost" });
-      if (!isTaken) log.debug({ kind, outcome }, "duty not fulfilled");
+      if (!isTaken) logger.debug({ kind, outcome }, "duty not fulfilled");
       dueAt = performance.now() + (isTaken ? 0 : RETRY_MS);
     });
   };

@@ -27,7 +27,7 @@ import {
   auditTo,
   Connection,
   clientCertificate,
-  type Log,
+  type Logger,
   onInput,
   type Words,
 } from "@quorate/server";
@@ -49,7 +49,7 @@ import {
 export interface ClientHost extends ServerView {
   readonly router: Router;
   readonly pushes: Pushes;
-  readonly log: Log;
+  readonly logger: Logger;
   readonly deadlineMs: number | undefined;
   /** Monotonic time, updated every second. */
   readonly coarseNow: number;
@@ -174,7 +174,7 @@ export class RedisClient implements ClientView {
     this.#writtenAt = this.connectedAt;
     this.#parser = new RequestParser(host.limits);
     const { replica, access, limits, deadlineMs } = host;
-    this.#audit = auditTo(host.log, { server: "redis", client: this.id, address: this.address });
+    this.#audit = auditTo(host.logger, { server: "redis", client: this.id, address: this.address });
     const certificate = clientCertificate(carrier);
     if (certificate?.kind === "invalid") this.#audit("a sign-in failed", { certificate: certificate.why });
     this.#certified = certificate?.kind === "valid" ? certificate.user : undefined;
@@ -310,7 +310,7 @@ export class RedisClient implements ClientView {
 
   #reportDefect(error: unknown): void {
     const stack = error instanceof Error ? error.stack : String(error);
-    this.#host.log.error(
+    this.#host.logger.error(
       { command: this.lastCommand, error: stack },
       "a request failed because of a defect; please report it",
     );
@@ -616,7 +616,7 @@ export class RedisClient implements ClientView {
 
   #closeBroken(why: string): void {
     this.#isMute = true;
-    this.#host.log.warn(
+    this.#host.logger.warn(
       { server: "redis", client: this.id, address: this.address, why },
       "closed a client's connection",
     );

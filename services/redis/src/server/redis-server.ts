@@ -12,7 +12,7 @@ import {
   type ClientServer,
   type Counter,
   countRefusals,
-  type Log,
+  type Logger,
   listenAt,
   printAddress,
   type RunningReplica,
@@ -193,7 +193,7 @@ const TENANT_PARAMETERS_MAX = 1024;
 class Clients implements ClientHost {
   readonly replica: RunningReplica;
   readonly access: Access;
-  readonly log: Log;
+  readonly logger: Logger;
   readonly deadlineMs: number | undefined;
   readonly limits: RedisLimits;
   readonly statistics = newStatistics();
@@ -235,7 +235,7 @@ class Clients implements ClientHost {
   #readyCheck: NodeJS.Timeout | undefined;
 
   constructor(
-    { replica, access, advertise, log, deadlineMs, instruments, nextClientId }: RedisServerOptions,
+    { replica, access, advertise, logger, deadlineMs, instruments, nextClientId }: RedisServerOptions,
     limits: RedisLimits,
   ) {
     this.replica = replica;
@@ -250,7 +250,7 @@ class Clients implements ClientHost {
     this.monitors = new Monitors(replica, this.pushes);
     this.sentinels = new Sentinels(replica, advertise);
     this.access = access;
-    this.log = log;
+    this.logger = logger;
     this.deadlineMs = deadlineMs;
     this.limits = limits;
     this.#router = createRouter(replica.commands);
@@ -398,7 +398,7 @@ class Clients implements ClientHost {
 
   logRefusal(reason: string, { id, address }: ClientView): void {
     this.countRefusal(reason);
-    this.log.info({ server: SERVICE, client: id, address, reason }, "disconnected a client");
+    this.logger.info({ server: SERVICE, client: id, address, reason }, "disconnected a client");
   }
 
   /** These clients may have missed messages. They learn it from the end of their connection. */

@@ -23,7 +23,7 @@ const SKIPPED = /^(QUIT|MONITOR|[PS]?SUBSCRIBE)$/;
 
 it("no command of the server fails internally, alone or in a transaction", async () => {
   const defects: unknown[] = [];
-  const { connect } = await openTestServer({ log: { ...SILENT, error: (facts) => void defects.push(facts) } });
+  const { connect } = await openTestServer({ logger: { ...SILENT, error: (facts) => void defects.push(facts) } });
   const client = await connect();
   const replyTo = async (...commands: string[][]): Promise<string> => {
     client.send(...commands, ["ECHO", "the end"]);

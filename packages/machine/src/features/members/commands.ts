@@ -280,7 +280,7 @@ function promote(context: CommandContext, [name, directory, index, time, signatu
   const learner = learners.find((other) => other.name === name && other.spareAfterMs === 0);
   if (learner === undefined) throw errors.memberNoLearner(shown(name!));
   hexBytes(directory!, "directory", DIRECTORY_BYTES);
-  // A learner that has missed an End may have a false state.
+  // A learner that has missed an epoch certificate may have a false state.
   const statement = ["ready", name!, directory!, String(members.roster.epoch), index!, time!];
   checkSignature(members.cluster, "learner", learner.publicKey, statement, signature!);
   const lagCommits = context.index - rangedInteger(index!, 0, Number.MAX_SAFE_INTEGER);

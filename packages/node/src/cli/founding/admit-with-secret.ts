@@ -1,7 +1,7 @@
 // How a running replica answers replicas with the join secret. It invites them as an operator would, with `MEMBER.INVITE`.
 import { toHex } from "@quorate/core";
 import type { FoundingReport } from "@quorate/engine";
-import { CallError, call, hashOfEnds, type RunningReplica, type Value } from "@quorate/server";
+import { CallError, call, hashOfCertificates, type RunningReplica, type Value } from "@quorate/server";
 import { printGenesis } from "../../config/genesis-file.ts";
 import { type Answer, type Request, requestSchema } from "./founders.ts";
 import { EMPTY_VOLUME } from "./problem.ts";
@@ -48,8 +48,8 @@ export async function answerWithSecret(
     );
     if (request.kind === "knows") return { isKnown };
     const refused = isKnown ? undefined : await invite(replica, roster, request);
-    const ends = replica.endsFrom(0);
-    return refused ?? { isKnown, epoch: ends.length, endsHash: toHex(hashOfEnds(ends)) };
+    const ends = replica.certificatesFrom(0);
+    return refused ?? { isKnown, epoch: ends.length, certificatesHash: toHex(hashOfCertificates(ends)) };
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     return refusal(`${name} cannot admit a replica: ${error.message}`, "see quorate member list");

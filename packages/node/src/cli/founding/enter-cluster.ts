@@ -4,8 +4,14 @@ import { setTimeout } from "node:timers/promises";
 import { equalBytes, fromHex, type Genesis, genesisHash, toHex } from "@quorate/core";
 import { Founding, type FoundingState } from "@quorate/engine";
 import { createNodeCrypto, joinWords, publicKeyOf } from "@quorate/replica";
-import { fetchEnds, InquiryError, keepEnds, listenWithSecret, requestJoin } from "@quorate/replica/open";
-import { keyOfSeed, type Log, newSeed, printAddress, tokenKeyOf } from "@quorate/server";
+import {
+  fetchCertificates,
+  InquiryError,
+  keepCertificates,
+  listenWithSecret,
+  requestJoin,
+} from "@quorate/replica/open";
+import { keyOfSeed, type Logger, newSeed, printAddress, tokenKeyOf } from "@quorate/server";
 import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
 import type { JoinConfig } from "../../config/join-config.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
@@ -21,7 +27,7 @@ export interface EntryOptions extends Pick<LoadedConfig, "config" | "env"> {
   readonly volume: Volume;
   readonly founders: Founders;
   readonly waits: WaitLog;
-  readonly log: Log;
+  readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
@@ -83,14 +89,14 @@ class Entry {
   }
 
   async run(): Promise<"founded" | "admitted"> {
-    const { founders, log, volume } = this.#options;
+    const { founders, logger, volume } = this.#options;
     while (this.#state.phase !== "formed") await this.#round();
     const { genesis } = this.#state;
     const key = publicKeyOf(founders.options.privateKey);
     const isFounder = genesis.members.some(({ publicKey }) => equalBytes(publicKey, key));
     await (isFounder ? this.#beginHistory(genesis) : this.#getAdmitted(genesis));
     await volume.complete(genesis);
-    log.info({ cluster: genesis.clusterId }, isFounder ? "formed a new cluster" : "admitted as a joining member");
+    logger.info({ cluster: genesis.clusterId }, isFounder ? "formed a new cluster" : "admitted as a joining member");
     return isFounder ? "founded" : "admitted";
   }
 
@@ -144,10 +150,10 @@ class Entry {
     if (invited === undefined) return false;
     const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
     const asked = { address: addresses.get(member)!, genesisHash: hash, privateKey, signal };
-    await keepEnds(
+    await keepCertificates(
       config.data,
       hash,
-      await fetchEnds(asked, genesis, { ...invited, endsHash: fromHex(invited.endsHash) }),
+      await fetchCertificates(asked, genesis, { ...invited, certificatesHash: fromHex(invited.certificatesHash) }),
     );
     if (invited.isKnown) return true;
     const address = printAddress(join.address);

@@ -1,6 +1,6 @@
 // The one message of a replica that cannot form or join its cluster yet.
 import type { FoundingReport, FoundingWait } from "@quorate/engine";
-import type { Log } from "@quorate/server";
+import type { Logger } from "@quorate/server";
 import type { Founders, Obstacle } from "./founders.ts";
 import { EMPTY_VOLUME } from "./problem.ts";
 
@@ -63,11 +63,11 @@ function firstObstacle({ obstacles }: Founders): Obstacle | undefined {
 /** Logs an obstacle that lasts, and repeats it each minute. */
 export class WaitLog {
   current: Obstacle = { what: "the replica asks the founders", todo: "wait" };
-  readonly #log: Log;
+  readonly #logger: Logger;
   #dueAt = 0;
 
-  constructor(log: Log) {
-    this.#log = log;
+  constructor(logger: Logger) {
+    this.#logger = logger;
   }
 
   report(obstacle: Obstacle, { silences }: Founders): void {
@@ -76,6 +76,6 @@ export class WaitLog {
     this.current = obstacle;
     if (now < this.#dueAt) return;
     this.#dueAt = now + REPEAT_MS;
-    this.#log.warn({ why: obstacle.what, todo: obstacle.todo, silent: silences }, "cannot join");
+    this.#logger.warn({ why: obstacle.what, todo: obstacle.todo, silent: silences }, "cannot join");
   }
 }

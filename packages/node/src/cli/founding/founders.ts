@@ -30,7 +30,7 @@ export interface Answers {
   readonly report: { readonly report: FoundingReport; readonly genesis?: string | undefined };
   readonly knows: { readonly isKnown: boolean };
   /** If the key is known, there is no invitation. */
-  readonly invite: { readonly isKnown: boolean; readonly epoch: number; readonly endsHash: string };
+  readonly invite: { readonly isKnown: boolean; readonly epoch: number; readonly certificatesHash: string };
 }
 
 /** A sentence about the answering replica, and the repair. */
@@ -51,7 +51,7 @@ const obstacle = z.object({ obstacle: z.object({ what: z.string(), todo: z.strin
 const ANSWERS: { readonly [Kind in Request["kind"]]: z.ZodType<Answer<Kind>> } = {
   report: z.object({ report, genesis: z.string().optional() }).or(obstacle),
   knows: z.object({ isKnown: z.boolean() }).or(obstacle),
-  invite: z.object({ isKnown: z.boolean(), epoch: z.int(), endsHash: hex }).or(obstacle),
+  invite: z.object({ isKnown: z.boolean(), epoch: z.int(), certificatesHash: hex }).or(obstacle),
 };
 
 export interface FoundersOptions {

@@ -54,13 +54,13 @@ export async function runWithSecret(options: SecretRunOptions, io: Io): Promise<
 /** Resolves with true if the replica must join again. */
 async function runOnce(options: SecretRunOptions, io: Io, signal: AbortSignal): Promise<boolean> {
   const { config, env, join, rebuild, reload } = options;
-  const log = createLogger({ level: config.log.level, member: config.member, write: io.stderr });
+  const logger = createLogger({ level: config.log.level, member: config.member, write: io.stderr });
   const secret = new JoinSecret(await readSecret("join.secret", join.secret));
   const volume = new Volume(config);
-  const { privateKey, state } = await volume.open(log);
+  const { privateKey, state } = await volume.open(logger);
   const founders = new Founders({ addresses: join.founders, secret, privateKey, signal });
-  const waits = new WaitLog(log);
-  const entry = { config, env, join, volume, founders, waits, log, signal };
+  const waits = new WaitLog(logger);
+  const entry = { config, env, join, volume, founders, waits, logger, signal };
   const http = config.servers.get("http");
   const way =
     state.phase === "complete"
@@ -72,7 +72,7 @@ async function runOnce(options: SecretRunOptions, io: Io, signal: AbortSignal): 
         );
   const loaded = await reload();
   if (join.restore !== undefined && loaded.files.genesis.initialState === undefined)
-    log.warn({ todo: IGNORED_BACKUP.todo }, IGNORED_BACKUP.what);
+    logger.warn({ todo: IGNORED_BACKUP.todo }, IGNORED_BACKUP.what);
   const watch = new Watch(entry, loaded.files.genesis);
   const secretServer = { secret, answer: (request: unknown) => answerWithSecret(watch.replica, watch.report, request) };
   await runReplica({ ...loaded, rebuild, reload, secretServer, onOpen: (replica) => watch.begin(replica) }, io);
@@ -80,7 +80,7 @@ async function runOnce(options: SecretRunOptions, io: Io, signal: AbortSignal): 
   await volume.write({ phase: "retired", genesis: loaded.files.genesis });
   if (signal.aborted) return false;
   if (way !== "admitted" && !watch.hasServed) return true;
-  log.warn({ todo: REMOVED.todo }, REMOVED.what);
+  logger.warn({ todo: REMOVED.todo }, REMOVED.what);
   await whileWaiting(
     http,
     () => REMOVED,
@@ -126,11 +126,11 @@ class Watch {
   }
 
   begin(replica: RunningReplica): void {
-    const { founders, log } = this.#entry;
+    const { founders, logger } = this.#entry;
     this.replica = replica;
     // The signal may have arrived before the replica listened for it.
     const watching = founders.options.signal.aborted ? replica.close() : this.#watch(replica);
-    watching.catch((cause: unknown) => log.warn({ cause }, "cannot ask the founders"));
+    watching.catch((cause: unknown) => logger.warn({ cause }, "cannot ask the founders"));
     const remove = replica.onCommit(() => {
       if (this.#serves(replica)) remove();
     });

@@ -6,7 +6,7 @@ import { chmod, mkdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Genesis } from "@quorate/core";
 import { KeyError, nextKeyPath, readPrivateKey, syncPath } from "@quorate/replica";
-import type { Log } from "@quorate/server";
+import type { Logger } from "@quorate/server";
 import { z } from "zod";
 import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
 import { makeDataDirectory } from "../../config/new-cluster.ts";
@@ -36,7 +36,7 @@ export class Volume {
   }
 
   /** Makes the key if the replica has none yet. Moves the files of a removed member aside. */
-  async open(log: Log): Promise<{ readonly state: VolumeState; readonly privateKey: KeyObject }> {
+  async open(logger: Logger): Promise<{ readonly state: VolumeState; readonly privateKey: KeyObject }> {
     const { join: settings, key } = this.#config;
     let state = this.#read() ?? (await this.#begin());
     const pinned = settings?.cluster;
@@ -46,7 +46,7 @@ export class Volume {
         `the volume belongs to cluster ${state.genesis.clusterId}, not to ${pinned}; mount the volume of this replica, or ${EMPTY_VOLUME}`,
       );
     if (state.phase === "retired") {
-      await this.#moveAside(log);
+      await this.#moveAside(logger);
       state = await this.write({ ...state, phase: "formed" });
     }
     await repairMode(key);
@@ -108,7 +108,7 @@ export class Volume {
     }
   }
 
-  async #moveAside(log: Log): Promise<void> {
+  async #moveAside(logger: Logger): Promise<void> {
     const { data, key } = this.#config;
     const suffix = `.removed-${new Date().toISOString().replace(/[-:.]/g, "")}`;
     const paths = [data, nextKeyPath(key), key].filter((path) => existsSync(path));
@@ -117,7 +117,7 @@ export class Volume {
       syncPath(dirname(path));
     }
     const moved = paths.map((path) => path + suffix);
-    log.warn({ moved, todo: "delete these files when the replica is ready" }, "joining again with a new key");
+    logger.warn({ moved, todo: "delete these files when the replica is ready" }, "joining again with a new key");
   }
 }
 

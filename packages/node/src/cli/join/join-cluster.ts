@@ -15,17 +15,17 @@ import {
 } from "@quorate/replica";
 import {
   describeCluster,
-  fetchEnds,
+  fetchCertificates,
   InquiryError,
   type JoinOptions,
-  keepEnds,
+  keepCertificates,
   requestJoin,
 } from "@quorate/replica/open";
 import {
   type Address,
   type JoinToken,
   keyOfSeed,
-  type Log,
+  type Logger,
   parseAddress,
   printAddress,
   tokenKeyOf,
@@ -59,7 +59,7 @@ export interface JoinRequest {
 interface Joiner extends JoinRequest {
   readonly privateKey: KeyObject;
   readonly ports: HeldPorts;
-  readonly log: Log;
+  readonly logger: Logger;
 }
 
 const OWN_FILES = [CONFIG_FILE, GENESIS_FILE, KEY_FILE, PROGRESS_FILE];
@@ -79,12 +79,12 @@ async function runSteps(request: JoinRequest, io: Io): Promise<void> {
   const { directory, token } = request;
   const progress = await claimDirectory(directory, tokenKeyOf(token.seed));
   if (progress.isJoined) return;
-  const log = createLogger({ level: "info", member: token.name, write: io.stderr });
+  const logger = createLogger({ level: "info", member: token.name, write: io.stderr });
   const joiner = {
     ...request,
     privateKey: await readOrMakeKey(join(directory, KEY_FILE)),
     ports: new HeldPorts(),
-    log,
+    logger,
   };
   try {
     const address = progress.address ?? (await writeFolder(joiner));
@@ -92,7 +92,7 @@ async function runSteps(request: JoinRequest, io: Io): Promise<void> {
     await writeEnds(joiner);
     await (request.register?.(joiner.privateKey, address) ?? sendJoin(joiner, address));
     await writeProgress(directory, { ...progress, address, isJoined: true });
-    log.info(
+    logger.info(
       { address, config: join(directory, CONFIG_FILE) },
       request.register ? "registered" : "admitted as a joining member",
     );
@@ -160,8 +160,8 @@ async function writeEnds(joiner: Joiner): Promise<void> {
   const { load, token } = joiner;
   const loaded = await load();
   const { genesis } = await readReplicaFiles(loaded);
-  const ends = await askMembers(joiner, (asked) => fetchEnds(asked, genesis, token));
-  await keepEnds(loaded.config.data, token.genesisHash, ends);
+  const certificates = await askMembers(joiner, (asked) => fetchCertificates(asked, genesis, token));
+  await keepCertificates(loaded.config.data, token.genesisHash, certificates);
 }
 
 async function sendJoin(joiner: Joiner, address: string): Promise<void> {
@@ -175,7 +175,7 @@ async function sendJoin(joiner: Joiner, address: string): Promise<void> {
 
 /** Asks the members of the token in turn until one answers. `ERR` and `NOPERM` are final. */
 async function askMembers<Answer>(
-  { directory, log, privateKey, token }: Joiner,
+  { directory, logger, privateKey, token }: Joiner,
   ask: (options: JoinOptions) => Promise<Answer>,
 ): Promise<Answer> {
   const end = performance.now() + ASK_FOR_MS;
@@ -199,7 +199,7 @@ async function askMembers<Answer>(
       const todo = "check that the members run and that this machine reaches them, then repeat the command";
       throw new RemoteError("unavailable", `cannot join: ${problems.join("; ")}; ${todo}`);
     }
-    if (round === 0) log.warn({ problems }, "no member has answered; trying again");
+    if (round === 0) logger.warn({ problems }, "no member has answered; trying again");
     await setTimeout(ASK_AGAIN_MS);
   }
 }

@@ -50,7 +50,7 @@ export function expectedLatency(committee: Committee, delay: MemberDelay): reado
     return {
       idle: idle[member]!,
       loaded: Math.max(idle[member]!, slotOwners) + round / 2,
-      read: roundTrip(member, thresholds.overlap),
+      read: roundTrip(member, thresholds.readQuorum),
     };
   });
 }

@@ -42,7 +42,7 @@ export interface PlannedMember {
 /** Amounts of stake that a cluster waits for, in the order in which a command meets them. */
 export interface PlannedThresholds {
   readonly quorum: number;
-  readonly overlap: number;
+  readonly readQuorum: number;
   readonly skip: number;
   readonly link: number;
   readonly active: number;
@@ -107,14 +107,14 @@ export function makePlan({ stakes, crash, byzantine, regions, reliabilities }: P
 }
 
 function planThresholds(thresholds: Thresholds): PlannedThresholds {
-  const { link, overlap, quorum, skip } = thresholds;
-  return { quorum, overlap, skip, link, active: activeStakeMin(thresholds), client: honestStake(thresholds) };
+  const { link, readQuorum, quorum, skip } = thresholds;
+  return { quorum, readQuorum, skip, link, active: activeStakeMin(thresholds), client: honestStake(thresholds) };
 }
 
 // Letters as in docs/protocol.md: n total stake, c crash bound, f Byzantine bound.
 const REASONS: Plan["reasons"] = {
   quorum: "n − f − c: parents of a block, and votes that commit it",
-  overlap: "2f + c + 1: replies to a linearizable read, and to a member that lost its disk",
+  readQuorum: "2f + c + 1: replies to a linearizable read, and to a member that lost its disk",
   skip: "2(f + c) + 1 blames skip a slot: fewer than a link of votes can exist then",
   link: "n − 2(f + c) votes seen by a later anchor commit: it sees that many of every committed block",
   active: "so many keep owning slots, however slow they are",
@@ -173,7 +173,7 @@ export function notesOn(plan: Omit<Plan, "notes">): readonly PlanNote[] {
   const lack = countsMembers(plan) ? "they are too few" : "they have too little stake";
   noteOn(
     "unrecoverable",
-    members.filter(({ stake }) => total - stake < thresholds.overlap).map(({ name }) => name),
+    members.filter(({ stake }) => total - stake < thresholds.readQuorum).map(({ name }) => name),
     (names) => `If ${names} loses its disk, the other members cannot restore it: ${lack}.`,
   );
   noteOn(

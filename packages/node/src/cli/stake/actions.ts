@@ -5,7 +5,7 @@ import type { EndsReport, MembersReport } from "@quorate/client/api";
 import { type AbiValue, type Address, fromHex, type Hex, keccak, toHex } from "@quorate/evm";
 import { Attester, REPLICA_TYPE } from "@quorate/ledger/stake";
 import { publicKeyOf, secretOf } from "@quorate/replica";
-import { hashOfEnds, type JoinToken, parseAddress } from "@quorate/server";
+import { hashOfCertificates, type JoinToken, parseAddress } from "@quorate/server";
 import { loadConfig } from "../../config/load-config.ts";
 import { CONFIG_FILE } from "../../config/new-cluster.ts";
 import { readReplicaFiles } from "../../config/replica-files.ts";
@@ -197,7 +197,7 @@ export class StakeActions {
     }
     const asked = members.toSorted((a, b) => Number(a.state !== "up") - Number(b.state !== "up"));
     const addresses = asked.flatMap(({ address }) => parseAddress(address ?? "") ?? []);
-    const chain = { genesisHash: fromHex(cluster), epoch: ends.length, endsHash: hashOfEnds(ends) };
+    const chain = { genesisHash: fromHex(cluster), epoch: ends.length, certificatesHash: hashOfCertificates(ends) };
     return { ...chain, seed: keccak(fromHex(signer.address)), name, addresses };
   }
 

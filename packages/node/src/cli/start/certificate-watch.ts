@@ -3,7 +3,7 @@
 // It compares contents, because events of the file system miss exchanged symbolic links, as Kubernetes makes them. A change
 // applies when two checks in a row have read the same. If the files are invalid, the server keeps its certificate.
 import { readFile } from "node:fs/promises";
-import { type Log, type ServerTls, validUntil } from "@quorate/server";
+import { type Logger, type ServerTls, validUntil } from "@quorate/server";
 import type { ReplicaConfig, TlsFiles } from "../../config/replica-config.ts";
 
 const CHECK_MS = 1000;
@@ -16,7 +16,7 @@ export interface CertificateWatchOptions {
   readonly certificates: ReadonlyMap<string, ServerTls>;
   /** Throws if the certificate is invalid. */
   renew(server: string, tls: ServerTls): void;
-  readonly log: Log;
+  readonly logger: Logger;
 }
 
 /** Returns a function that ends the watch. */
@@ -27,7 +27,11 @@ export function watchCertificates(options: CertificateWatchOptions): () => void 
   };
 }
 
-function watchServer(server: string, first: ServerTls, { log, renew, servers }: CertificateWatchOptions): () => void {
+function watchServer(
+  server: string,
+  first: ServerTls,
+  { logger, renew, servers }: CertificateWatchOptions,
+): () => void {
   const files = servers.get(server)!.tls!;
   let until = validUntil(first);
   /** The content that was last applied or refused. */
@@ -43,10 +47,10 @@ function watchServer(server: string, first: ServerTls, { log, renew, servers }: 
       if (Date.parse(next) < Date.now()) throw new Error(`the certificate has expired on ${next}`);
       renew(server, found);
       [until, warnAt] = [next, 0];
-      log.info({ server, validUntil: until }, "certificate reloaded");
+      logger.info({ server, validUntil: until }, "certificate reloaded");
     } catch (error) {
       const fields = { server, ...files, error: (error as Error).message };
-      log.error(fields, "the changed files cannot be used; the server keeps its certificate");
+      logger.error(fields, "the changed files cannot be used; the server keeps its certificate");
     }
   };
   const check = async (): Promise<void> => {
@@ -60,7 +64,7 @@ function watchServer(server: string, first: ServerTls, { log, renew, servers }: 
     previous = content;
     if (Date.now() >= Math.max(warnAt, Date.parse(until) - WARNING_DAYS * DAY_MS)) {
       warnAt = Date.now() + DAY_MS;
-      log.warn({ server, validUntil: until }, "the certificate expires soon, or has expired; replace its files");
+      logger.warn({ server, validUntil: until }, "the certificate expires soon, or has expired; replace its files");
     }
     timer = setTimeout(check, CHECK_MS).unref();
   };

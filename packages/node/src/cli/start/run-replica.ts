@@ -1,9 +1,16 @@
 // Runs a replica until a signal stops it. If the process that started this one ends, the replica stops too.
 import { dirname, join } from "node:path";
 import type { FaultBounds } from "@quorate/core";
-import { createLogger, type Logger, nextKeyFile, type StartStep, StartSteps, scheduleBackups } from "@quorate/replica";
+import {
+  createLogger,
+  nextKeyFile,
+  type RootLogger,
+  type StartStep,
+  StartSteps,
+  scheduleBackups,
+} from "@quorate/replica";
 import type { SecretServer } from "@quorate/replica/open";
-import { type Log, type RunningReplica, type ServerTls, validUntil } from "@quorate/server";
+import { type Logger, type RunningReplica, type ServerTls, validUntil } from "@quorate/server";
 import { INITIAL_STATE_FILE } from "../../config/new-cluster.ts";
 import type { ReplicaConfig } from "../../config/replica-config.ts";
 import type { ReplicaFiles } from "../../config/replica-files.ts";
@@ -40,7 +47,7 @@ const INTERRUPTED = 130;
 /** Resolves when a signal has stopped the replica, or it has retired; rejects if the replica stopped for another reason. */
 export async function runReplica({ onOpen, reload, ...options }: RunOptions, io: Io): Promise<void> {
   const { config, files } = options;
-  const log = createLogger({ level: config.log.level, member: config.member, write: io.stderr });
+  const logger = createLogger({ level: config.log.level, member: config.member, write: io.stderr });
   const listeners: ((() => void) | undefined)[] = [];
   const on = (event: HostEvent, listener: () => void) => void listeners.push(io.host?.on(event, listener));
 
@@ -55,7 +62,7 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
       return;
     }
     isStopping = true;
-    log.info({ reason: event === "orphaned" ? "the parent process ended" : event }, "stopping");
+    logger.info({ reason: event === "orphaned" ? "the parent process ended" : event }, "stopping");
     requestStop();
   };
   for (const event of ["SIGTERM", "SIGINT", "orphaned"] as const) on(event, () => stop(event));
@@ -63,12 +70,12 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
   const faults = io.host && new LocalFaults(io.host);
   const steps = new StartSteps();
   steps.end("program");
-  const opening = openReplica({ ...options, log, faults, onStep: steps.end });
+  const opening = openReplica({ ...options, logger, faults, onStep: steps.end });
   let endWatch: (() => void) | undefined;
   const watch = (replica: DeployedReplica, { servers }: ReplicaConfig, certificates: ReplicaFiles["tls"]): void => {
     endWatch?.();
     const renew = (server: string, tls: ServerTls): void => replica.renewCertificates({ [server]: tls });
-    endWatch = watchCertificates({ servers, certificates, renew, log });
+    endWatch = watchCertificates({ servers, certificates, renew, logger });
   };
   let reloading = Promise.resolve();
   on("SIGHUP", () => {
@@ -76,7 +83,7 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
     reloading = reloading.then(async () => {
       // If the replica does not open, `await opening` below reports why.
       const replica = await opening.catch(() => undefined);
-      if (replica !== undefined) await applyReload({ reload, replica, files, log, watch });
+      if (replica !== undefined) await applyReload({ reload, replica, files, logger, watch });
     });
   });
 
@@ -88,23 +95,23 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
     watch(replica, config, files.tls);
     if (config.durability !== "fsync") {
       const { durability } = config;
-      log.warn({ durability }, "this durability can lose acknowledged commands; see docs/reference/replica.md");
+      logger.warn({ durability }, "this durability can lose acknowledged commands; see docs/reference/replica.md");
     }
-    log.info({ ...addressesOf(replica, config), ...steps.take() }, "open");
+    logger.info({ ...addressesOf(replica, config), ...steps.take() }, "open");
     io.host?.tell({ kind: "open" } satisfies ReplicaMessage);
     const poll = setInterval(() => {
       if (!replica.ready().ready) return;
       clearInterval(poll);
       steps.end("catchUp");
-      log.info({ commit: replica.appliedIndex, ...steps.take() }, "ready");
+      logger.info({ commit: replica.appliedIndex, ...steps.take() }, "ready");
       const { epoch, fault } = replica.epoch;
       if (epoch > 0) io.host?.tell({ kind: "epoch", fault } satisfies ReplicaMessage);
       io.host?.tell({ kind: "ready" } satisfies ReplicaMessage);
     }, READY_POLL_MS);
-    logLearner(replica, log);
+    logLearner(replica, logger);
     onOpen?.(replica);
     const endBackups =
-      config.backup && scheduleBackups(replica, config.backup, { instruments: replica.instruments, log });
+      config.backup && scheduleBackups(replica, config.backup, { instruments: replica.instruments, logger });
     void stopRequested.then(async () => {
       await endBackups?.();
       // `stopped` reports the failure.
@@ -117,12 +124,12 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
     if (failure !== undefined) throw failure;
     if (replica.role === "retired") {
       io.host?.tell({ kind: "retired" } satisfies ReplicaMessage);
-      log.info(
+      logger.info(
         { epoch: replica.epoch.epoch },
         "this replica was removed from the cluster; its data and its key can be deleted",
       );
     }
-    log.info({}, "stopped");
+    logger.info({}, "stopped");
   } finally {
     for (const remove of listeners) remove?.();
     await reloading;
@@ -131,30 +138,30 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
 }
 
 /** Logs how far a learner has come, and its promotion. */
-function logLearner(replica: RunningReplica, log: Log): void {
+function logLearner(replica: RunningReplica, logger: Logger): void {
   if (replica.role !== "learner") return;
   const timer = setInterval(() => {
     const { appliedIndex, members, mode, role } = replica.status();
     if (role === "spare") {
       clearInterval(timer);
-      log.info({ commit: appliedIndex }, "following the log as a spare");
+      logger.info({ commit: appliedIndex }, "following the log as a spare");
       return;
     }
     const linked = members.filter(({ up }) => up).map(({ name }) => name);
-    log.info({ commit: appliedIndex, mode, linked }, "catching up");
+    logger.info({ commit: appliedIndex, mode, linked }, "catching up");
   }, PROGRESS_MS);
   const remove = replica.onMembers(() => {
     if (replica.role === "learner") return;
     clearInterval(timer);
     remove();
-    if (replica.role === "member") log.info({ epoch: replica.epoch.epoch }, "promoted to a member");
-    if (replica.role === "observer") log.info({ commit: replica.appliedIndex }, "following the log as an observer");
+    if (replica.role === "member") logger.info({ epoch: replica.epoch.epoch }, "promoted to a member");
+    if (replica.role === "observer") logger.info({ commit: replica.appliedIndex }, "following the log as an observer");
   });
   void replica.stopped.then(() => clearInterval(timer));
 }
 
 interface OpenOptions extends ReplicaOptions {
-  readonly log: Log;
+  readonly logger: Logger;
   readonly faults?: LocalFaults | undefined;
   readonly onStep?: (step: StartStep) => void;
 }
@@ -164,7 +171,7 @@ export function openReplica({
   config,
   faults,
   files,
-  log,
+  logger,
   onStep,
   rebuild,
   secretServer,
@@ -195,7 +202,7 @@ export function openReplica({
     peers: peers.addresses,
     secretServer,
     servers: { ...servers, http, signInRequired: access === "users" },
-    log,
+    logger,
     onStep,
     wrapTransport: faults && ((create) => faults.transport(create)),
   });
@@ -205,13 +212,13 @@ interface ReloadOptions extends Pick<RunOptions, "reload"> {
   readonly replica: DeployedReplica;
   /** The files that the replica was started with. */
   readonly files: ReplicaFiles;
-  readonly log: Logger;
+  readonly logger: RootLogger;
   /** Watches the files of this configuration from now on. */
   watch(replica: DeployedReplica, config: ReplicaConfig, certificates: ReplicaFiles["tls"]): void;
 }
 
 /** Applies log.level, the encryption keys and the servers' certificates. If anything in the new configuration is invalid, nothing changes. */
-async function applyReload({ reload, replica, files: initial, log, watch }: ReloadOptions): Promise<void> {
+async function applyReload({ reload, replica, files: initial, logger, watch }: ReloadOptions): Promise<void> {
   try {
     const { config, files } = await reload();
     const certificates: Record<string, ServerTls> = {};
@@ -227,10 +234,10 @@ async function applyReload({ reload, replica, files: initial, log, watch }: Relo
     replica.renewCertificates(certificates);
     watch(replica, config, new Map(Object.entries(certificates)));
     const { level } = config.log;
-    log.setLevel(level);
-    log.info({ level, certificates: expiry }, "configuration reloaded; other settings apply after a restart");
+    logger.setLevel(level);
+    logger.info({ level, certificates: expiry }, "configuration reloaded; other settings apply after a restart");
   } catch (error) {
-    log.error({ error: error instanceof Error ? error.message : String(error) }, "reload failed; nothing changed");
+    logger.error({ error: error instanceof Error ? error.message : String(error) }, "reload failed; nothing changed");
   }
 }
 

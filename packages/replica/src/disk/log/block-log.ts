@@ -18,7 +18,7 @@ import type { LogScan } from "./scan.ts";
 import { CLOSING_BYTES, SEGMENT_HEADER_BYTES, type Segment } from "./segment.ts";
 import { type SpareOptions, Spares } from "./spares.ts";
 
-export interface BlockLogOptions extends SpareOptions {
+export interface SegmentLogOptions extends SpareOptions {
   /** With `os`, only an orderly close waits for the device. */
   readonly durability: "fsync" | "os";
   /** Below this much free space, servers refuse commands that grow the state. */
@@ -53,8 +53,8 @@ const SYNCS_MEASURED = 32;
 /** How long syncs run in another thread, until the device is measured again. */
 const SLOW_DEVICE_MS = 10_000;
 
-export class BlockLog {
-  readonly #options: BlockLogOptions;
+export class SegmentLog {
+  readonly #options: SegmentLogOptions;
   /** What a record needs in a segment besides its bytes. */
   readonly #overhead: number;
   readonly #spares: Spares;
@@ -86,7 +86,7 @@ export class BlockLog {
   #closing: Promise<void> | undefined;
 
   /** Continues a scanned log: erases torn writes, makes the rest durable, and writes an `instance` entry. */
-  static async begin(scan: LogScan, options: BlockLogOptions): Promise<BlockLog> {
+  static async begin(scan: LogScan, options: SegmentLogOptions): Promise<SegmentLog> {
     if (scan.damage !== undefined) throw scan.damage;
     for (const { segment, from, to } of scan.torn) await segment.file.writeLater(Buffer.alloc(to - from), from);
     // The engine treats all scanned records as durable, but the last process may have died before its sync, or in it.
@@ -99,12 +99,12 @@ export class BlockLog {
     await options.files.syncDirectory(options.directory);
     const isUniform = [...scan.segments, ...scan.spares].every(({ cipher }) => cipher === options.identity.cipher);
     invariant(isUniform, "only a part of the log is encrypted");
-    const log = new BlockLog(scan, options);
+    const log = new SegmentLog(scan, options);
     await log.#writeInstance();
     return log;
   }
 
-  private constructor(scan: LogScan, options: BlockLogOptions) {
+  private constructor(scan: LogScan, options: SegmentLogOptions) {
     this.#options = options;
     this.#overhead = ENTRY_HEADER_BYTES + (options.identity.cipher === undefined ? 0 : CIPHER_BYTES);
     this.#segments = [...scan.segments];
@@ -161,7 +161,7 @@ export class BlockLog {
     if (this.#pending.length === 0) return this.#current?.promise ?? Promise.resolve(this.#durable);
     if (this.#next === undefined) {
       this.#next = createBatch();
-      // Records that are appended in the same turn join this write.
+      // Records that are appended in the same iteration join this write.
       if (this.#current === undefined) queueMicrotask(() => void this.#run());
     }
     return this.#next.promise;

@@ -22,10 +22,10 @@ import type { SpacePressure } from "@quorate/server";
 import { deviceError, StorageError } from "../../base/storage-error.ts";
 import { Cipher } from "../../crypto/cipher.ts";
 import { type EncryptionKeys, findKey } from "../../crypto/encryption-key.ts";
-import { BlockLog } from "./block-log.ts";
+import { SegmentLog } from "./block-log.ts";
+import { CertificateFile } from "./certificate-file.ts";
 import { cipherOf, type KeyedDirectory, readCipher, useFirstKey } from "./directory-keys.ts";
 import { encryptLog, hasPlainFiles } from "./encrypt-log.ts";
-import { EndFile } from "./end-file.ts";
 import type { Files } from "./files.ts";
 import { checkLevelFile } from "./level-file.ts";
 import { type ClusterIdentity, type Meta, readMeta, writeMeta } from "./meta.ts";
@@ -80,11 +80,11 @@ export type FoundStart =
 export interface DataDirectory {
   readonly start: FoundStart;
   /** Undefined with durability `memory`. */
-  readonly blockLog: BlockLog | undefined;
+  readonly blockLog: SegmentLog | undefined;
   readonly incarnation: number;
   /** The directory id of this incarnation. */
   readonly id: string;
-  readonly ends: EndFile;
+  readonly certificates: CertificateFile;
   readonly statePath: string;
   /** The log has outlived its state, so the state may be older than one that the replica has served. */
   readonly hasLostState: boolean;
@@ -196,7 +196,7 @@ async function open(
   // With durability `os`, an entry confirms only that the operating system has a record.
   if (durability === "fsync" && scan.instance !== undefined && decodeInstance(scan.instance).durability === "os")
     scan = { ...scan, confirmed: 0 };
-  const blockLog = await BlockLog.begin(scan, {
+  const blockLog = await SegmentLog.begin(scan, {
     ...DEFAULT_LOG_TUNING,
     ...options.tuning,
     files,
@@ -211,7 +211,7 @@ async function open(
   if (names.includes(asideName)) earlier.push(join(directory, asideName));
   // With durability `memory`, it only records that the log was lost.
   if (durability === "memory") await blockLog.close();
-  const ends = await EndFile.open(files, directory, genesisHash).catch(async (error: unknown) => {
+  const certificates = await CertificateFile.open(files, directory, genesisHash).catch(async (error: unknown) => {
     await blockLog.close();
     throw error;
   });
@@ -223,7 +223,7 @@ async function open(
     blockLog: durability === "memory" ? undefined : blockLog,
     incarnation: meta.incarnation,
     id: meta.id,
-    ends,
+    certificates,
     statePath,
     hasLostState: start.kind === "restart" && (names.includes(asideName) || !names.includes(stateName)),
     cipher,
@@ -252,7 +252,7 @@ async function open(
       }
     },
     close() {
-      ends.close();
+      certificates.close();
       closing ??= blockLog.close().finally(() => rotating.then(unlock));
       return closing;
     },

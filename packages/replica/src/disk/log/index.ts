@@ -1,5 +1,5 @@
 export { StorageError } from "../../base/storage-error.ts";
-export { BlockLog, type BlockLogOptions } from "./block-log.ts";
+export { SegmentLog, type SegmentLogOptions } from "./block-log.ts";
 export {
   createDataDirectory,
   type DataDirectory,

@@ -19,7 +19,7 @@ import {
   type Machine,
   restoreAsNew,
 } from "@quorate/machine";
-import type { Log } from "@quorate/server";
+import type { Logger } from "@quorate/server";
 import { backupPieces, checkBackup } from "../../backup/backup-file.ts";
 import { CorruptState, deviceError, StorageError, stateError } from "../../base/storage-error.ts";
 import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
@@ -51,7 +51,7 @@ export interface StateOptions {
   /** See `ReplicaOptions`. */
   readonly skip: readonly string[] | undefined;
   readonly modules: readonly Module[];
-  readonly log: Log;
+  readonly logger: Logger;
   readonly onStep: (step: "state" | "verify") => void;
   readonly onFailure: (failure: Error) => void;
 }
@@ -72,7 +72,7 @@ export async function openState(
     if (damage !== undefined) throw new CorruptState(damage);
     // If the file is corrupt, the next steps find that.
     await compactState(data.statePath).catch((cause: unknown) =>
-      options.log.warn({ cause }, "cannot shrink the state file"),
+      options.logger.warn({ cause }, "cannot shrink the state file"),
     );
     store = openStore(data, options, flushed);
     await checkKeys(store, data.statePath);
@@ -111,7 +111,7 @@ async function encrypt(
   { cipher, statePath: path }: DataDirectory,
   options: StateOptions,
 ): Promise<void> {
-  options.log.warn({ path, bytes: store.usedBytes }, "the state is not encrypted; encrypting it");
+  options.logger.warn({ path, bytes: store.usedBytes }, "the state is not encrypted; encrypting it");
   await encryptState(store, { path, cipher, genesisHash: options.genesisHash });
 }
 

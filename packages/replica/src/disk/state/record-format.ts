@@ -19,7 +19,7 @@ export interface RecordFormat {
   filler(content: Content): (entries: Entry[]) => void;
 }
 
-/** Records that one turn of the event loop prepares for a flush. */
+/** Records that one iteration of the event loop prepares for a flush. */
 const SLICE = 500;
 const MIB = 1024 * 1024;
 

@@ -2,11 +2,11 @@
 // instance of the replica; the next one rebuilds its data from the other members.
 //
 // It also checks the free space, so that commands are accepted again after space was freed.
-import type { BlockLog } from "../log/block-log.ts";
+import type { SegmentLog } from "../log/block-log.ts";
 import type { LmdbStore } from "./index.ts";
 
 export interface ScrubberOptions {
-  readonly blockLog: BlockLog | undefined;
+  readonly blockLog: SegmentLog | undefined;
   readonly store: LmdbStore;
   readonly onFailure: (error: unknown) => void;
   /** Called once, when each record of the state was read at least once. */

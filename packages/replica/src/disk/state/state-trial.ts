@@ -38,7 +38,7 @@ const READER = `
 const HEADER = { magic: 24, pageBytes: 48, lastPage: 144, end: 152 };
 const MAGIC = 0xbeefc0de;
 
-export interface Verdict {
+export interface StateDiagnosis {
   /** The state needs a complete verification. */
   readonly isSuspect: boolean;
   /** Why the state must not be opened. */
@@ -55,7 +55,7 @@ export class StateTrial {
   }
 
   /** Leaves the marker, unless the state is damaged. */
-  async begin(): Promise<Verdict> {
+  async begin(): Promise<StateDiagnosis> {
     const verdict = await examineState(this.#path, existsSync(this.#mark));
     if (verdict.damage === undefined) writeFileSync(this.#mark, "");
     return verdict;
@@ -67,7 +67,7 @@ export class StateTrial {
   }
 }
 
-export async function examineState(path: string, isSuspect: boolean): Promise<Verdict> {
+export async function examineState(path: string, isSuspect: boolean): Promise<StateDiagnosis> {
   const file = join(path, "data.mdb");
   const sizes = sizesOf(file);
   if (sizes === undefined) return { isSuspect, damage: undefined };

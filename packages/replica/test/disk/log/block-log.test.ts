@@ -1,15 +1,15 @@
 // The block log on several kinds of files, in normal operation and after it is opened again.
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
-import { type BlockLog, type Files, nodeFiles } from "../../../src/disk/log/index.ts";
+import { type Files, nodeFiles, type SegmentLog } from "../../../src/disk/log/index.ts";
 import { MemoryFiles } from "./memory-files.ts";
 import { openLog, record, recordsOf } from "./open-log.ts";
 import { volatileFiles } from "./volatile-files.ts";
 
 interface Subject {
-  readonly log: BlockLog;
+  readonly log: SegmentLog;
   /** Opens the log again. */
-  again(): Promise<BlockLog>;
+  again(): Promise<SegmentLog>;
 }
 
 const records = (from: number, to: number) =>

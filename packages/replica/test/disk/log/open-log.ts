@@ -1,5 +1,5 @@
 // Opens block logs with small segments.
-import { BlockLog, type BlockLogOptions, type Files, type LogRecord } from "../../../src/disk/log/index.ts";
+import { type Files, type LogRecord, SegmentLog, type SegmentLogOptions } from "../../../src/disk/log/index.ts";
 import { scanLog } from "../../../src/disk/log/scan.ts";
 import type { LogIdentity } from "../../../src/disk/log/segment.ts";
 
@@ -13,10 +13,10 @@ export const SEGMENT_BYTES = 4096;
 export async function openLog(
   files: Files,
   directory = "/log",
-  options: Partial<BlockLogOptions> = {},
-): Promise<BlockLog> {
+  options: Partial<SegmentLogOptions> = {},
+): Promise<SegmentLog> {
   const scan = await scanLog(files, directory, options.identity ?? IDENTITY);
-  return BlockLog.begin(scan, {
+  return SegmentLog.begin(scan, {
     files,
     directory,
     identity: IDENTITY,
@@ -30,7 +30,7 @@ export async function openLog(
   });
 }
 
-export const recordsOf = (log: BlockLog): Promise<LogRecord[]> => log.records();
+export const recordsOf = (log: SegmentLog): Promise<LogRecord[]> => log.records();
 
 /** A record with unique content. */
 export function record(sequence: number, length = 40): LogRecord {

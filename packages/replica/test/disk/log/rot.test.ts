@@ -3,14 +3,14 @@
 import { scaled, temporaryDirectory } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { type BlockLog, nodeFiles, StorageError } from "../../../src/disk/log/index.ts";
+import { nodeFiles, type SegmentLog, StorageError } from "../../../src/disk/log/index.ts";
 import { SEGMENT_HEADER_BYTES } from "../../../src/disk/log/segment.ts";
 import { MemoryFiles } from "./memory-files.ts";
 import { openLog, record, recordsOf, SEGMENT_BYTES } from "./open-log.ts";
 
 const LENGTHS = [300, 0, 1200, 40, 900, 900, 2000, 5, 77];
 
-async function written(): Promise<{ readonly files: MemoryFiles; readonly log: BlockLog }> {
+async function written(): Promise<{ readonly files: MemoryFiles; readonly log: SegmentLog }> {
   const files = new MemoryFiles();
   const log = await openLog(files);
   for (const [index, length] of LENGTHS.entries()) {
@@ -25,7 +25,7 @@ const EXPECTED = LENGTHS.map((length, index) => record(index + 1, length));
 const isCorruption = (error: unknown): boolean => error instanceof StorageError && error.code === "corruption";
 
 /** Scrubs the whole log and returns the number of records. */
-async function scrubWhole(log: BlockLog): Promise<number> {
+async function scrubWhole(log: SegmentLog): Promise<number> {
   let records = 0;
   for (let lap = false; !lap; ) {
     const report = await log.scrub(500);

@@ -7,7 +7,6 @@ import {
   CHUNKS,
   decodeFrame,
   decodeMessage,
-  END,
   encodeFrame,
   encodeMessage,
   encodeSignatures,
@@ -26,6 +25,7 @@ import {
   PAGE_REQUEST,
   readWord,
   SIGNATURE,
+  SYNC_DONE,
   TARGET,
   TARGET_REQUEST,
   WANT,
@@ -39,7 +39,7 @@ import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { createToyCrypto, toyKey } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, regionDelays, type Scenario } from "../scenario.ts";
-import { expectMarks, expectNote, keepWriting, noteWrite, undecidedRoundOf, when } from "./expect.ts";
+import { expectEvents, expectNote, keepWriting, noteWrite, undecidedRoundOf, when } from "./expect.ts";
 
 const BYZANTINE = 3;
 const HONEST = [0, 1, 2];
@@ -163,7 +163,10 @@ function pinnedLog(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>, 
       const pinned = () => undecidedRoundOf(run, 0) - run.world.replicas[0]!.disk.records[0]!.round;
       run.after(79_000, () => run.note("rounds in the log", pinned()));
     },
-    check: (run) => [...expectMarks(run, "snapshot-served", 3), ...expectNote(run, "rounds in the log", { most: 200 })],
+    check: (run) => [
+      ...expectEvents(run, "snapshot-served", 3),
+      ...expectNote(run, "rounds in the log", { most: 200 }),
+    ],
     ...parts,
   });
 }
@@ -195,14 +198,14 @@ interface Crafted {
 /** Proposes a block without commands to some members. By default it has the flag `recovered`, and no previous block. */
 function craft(
   { scenario, world }: ScenarioRun,
-  header: Pick<BlockHeader, "author" | "round" | "strong"> & Partial<BlockHeader>,
+  header: Pick<BlockHeader, "author" | "round" | "strongParents"> & Partial<BlockHeader>,
   signers: readonly AuthorIndex[],
 ): Crafted {
   const { network } = world;
   const { author, round } = header;
   const members = scenario.stakes.length;
   const plain = { epoch: 0, previous: 0, time: 0, commands: 0, recovered: true, tick: false };
-  const full = { ...plain, previousDigest: NO_DIGEST, same: [1 << author], late: [], ...header };
+  const full = { ...plain, previousDigest: NO_DIGEST, sameRoundVotes: [1 << author], weakParents: [], ...header };
   const bytes = new Uint8Array(headerBytesMax(members));
   const content = bytes.subarray(writeHeader(bytes, bytes.length, full, members));
   const digest = CRYPTO.hash(content);
@@ -247,7 +250,7 @@ const unorderedFrontier = attack({
     run.after(2_000, () => {
       const old = craft(
         run,
-        { author: BYZANTINE, round: undecidedRoundOf(run, 0) - 15, strong: [0b111], tick: true },
+        { author: BYZANTINE, round: undecidedRoundOf(run, 0) - 15, strongParents: [0b111], tick: true },
         [0, 1],
       );
       overhear(run, (from, message) => {
@@ -272,21 +275,25 @@ const listedOldHistory = attack({
   chaosMs: [6_000, 6_000],
   script: (run) => {
     const honest = [0, 1, 2, 3, 4];
-    const strong = [0b11111];
+    const strongParents = [0b11111];
     run.after(1_500, keepWriting(run, [0]));
     run.after(2_000, () => {
       const undecidedRound = undecidedRoundOf(run, 0);
-      const old = craft(run, { author: 5, round: undecidedRound - 15, strong, tick: true }, [0, 1, 2]);
+      const old = craft(run, { author: 5, round: undecidedRound - 15, strongParents, tick: true }, [0, 1, 2]);
       run.after(200, () => run.after(200, keepWriting(run, [0])));
       run.after(800, () => old.send(honest));
       run.after(900, () => {
         const previous = { previous: old.round, previousDigest: old.digest };
-        const next = craft(run, { author: 5, round: undecidedRound - 4, strong, ...previous }, honest);
+        const next = craft(run, { author: 5, round: undecidedRound - 4, strongParents, ...previous }, honest);
         // The author's newest block leaves the two out, so that no honest member names them.
-        run.after(100, () => craft(run, { author: 5, round: undecidedRound - 2, strong }, honest));
+        run.after(100, () => craft(run, { author: 5, round: undecidedRound - 2, strongParents }, honest));
         run.after(200, () => {
           const round = run.world.replicas[0]!.runtime!.status().round + 1;
-          const listed = craft(run, { author: 6, round, strong, late: [{ author: 5, round: next.round }] }, honest);
+          const listed = craft(
+            run,
+            { author: 6, round, strongParents, weakParents: [{ author: 5, round: next.round }] },
+            honest,
+          );
           run.after(500, () => noteAccepted(run, 6, listed));
         });
       });
@@ -313,10 +320,10 @@ const leftOutBlock = attack({
     const signers = [0, 1, 2, 3];
     run.after(700, keepWriting(run, [0]));
     run.after(1_100, () => {
-      const first = craft(run, { author: 5, round: undecidedRoundOf(run, 0) - 8, strong: [0b1111] }, signers);
+      const first = craft(run, { author: 5, round: undecidedRoundOf(run, 0) - 8, strongParents: [0b1111] }, signers);
       run.after(100, () => run.after(100, keepWriting(run, [0])));
       run.after(400, () => {
-        const second = craft(run, { author: 5, round: first.round + 2, strong: [0b1111] }, signers);
+        const second = craft(run, { author: 5, round: first.round + 2, strongParents: [0b1111] }, signers);
         run.after(100, () => second.send([4]));
         run.after(100, () => run.after(2_500, keepWriting(run, [0])));
       });
@@ -374,8 +381,8 @@ function treacherousSource(
     check: (run) => [
       ...expectNote(run, "changed frames", { least: 1 }),
       ...expectNote(run, "restored after", { most: 3_000 }),
-      ...expectMarks(run, "snapshot-refused", refusals, refusals),
-      ...expectMarks(run, "snapshot-abandoned", 0, 0),
+      ...expectEvents(run, "snapshot-refused", refusals, refusals),
+      ...expectEvents(run, "snapshot-abandoned", 0, 0),
     ],
   });
 }
@@ -452,7 +459,7 @@ function falseSource(parts: Pick<Scenario, "name" | "about">, sendsOldState: boo
           old = { claim: message.claim, snapshot: run.world.replicas[from]!.machine.snapshot() };
         if (message.kind === TARGET_REQUEST && sendsOldState)
           send(run, from, encodeFrame(source.answer(from, message, toyKey(BYZANTINE, 0), 0)!));
-        if (message.kind === WANT && from === victim) send(run, from, { kind: END, outcome: GONE, position: 0 });
+        if (message.kind === WANT && from === victim) send(run, from, { kind: SYNC_DONE, outcome: GONE, position: 0 });
         return from === victim && (message.kind === TARGET_REQUEST || message.kind === WANT);
       });
       run.after(1_500, keepWriting(run, [0]));
@@ -463,7 +470,7 @@ function falseSource(parts: Pick<Scenario, "name" | "about">, sendsOldState: boo
         run.note("old state", old?.claim.last ?? 0);
         run.note("commits lost", 0);
         every(run, 2, () => {
-          send(run, victim, { kind: END, outcome: GONE, position: 0 });
+          send(run, victim, { kind: SYNC_DONE, outcome: GONE, position: 0 });
           if (replica.index < before) run.note("commits lost", before - replica.index);
         });
         const isBack = () => replica.index >= run.recorder.highest - 2;

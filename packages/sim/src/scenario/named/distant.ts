@@ -5,7 +5,7 @@ import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { FAST_DISK } from "../../world/disk.ts";
 import { megabits } from "../../world/network.ts";
 import { defineScenario, type Scenario } from "../scenario.ts";
-import { expectMarks, expectNote, when } from "./expect.ts";
+import { expectEvents, expectNote, when } from "./expect.ts";
 
 const ROUND_TRIP_MS: Millis = 276;
 const VALUE = "v".repeat(50_000);
@@ -72,7 +72,7 @@ export function distantMember(load: DistantLoad, awayMs: Millis, snapshots: numb
     },
     check: (run) => [
       ...expectNote(run, "caught up after", { most: load.withinMs }),
-      ...expectMarks(run, "snapshot-restored", snapshots, snapshots),
+      ...expectEvents(run, "snapshot-restored", snapshots, snapshots),
     ],
   });
 }

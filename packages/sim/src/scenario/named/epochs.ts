@@ -13,7 +13,7 @@ import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { FAST_DISK } from "../../world/disk.ts";
 import { toyKey } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario, type Violation } from "../scenario.ts";
-import { expectMarks, expectNote, expectThat, noteWrite, when } from "./expect.ts";
+import { expectEvents, expectNote, expectThat, noteWrite, when } from "./expect.ts";
 
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 const [A, B, C, D, E] = [0, 1, 2, 3, 4];
@@ -59,7 +59,7 @@ const growAndShrink = defineScenario({
     ...expectMembers(run, [A, C, E]),
     ...expectThat(!run.notes.has("refused"), "no-progress", "a read was refused"),
     ...[A, C].flatMap((member) => expectNote(run, `last write of ${member}`, { least: 2_000 })),
-    ...expectMarks(run, "member-retired", 2),
+    ...expectEvents(run, "member-retired", 2),
   ],
 });
 
@@ -147,7 +147,7 @@ const onlyMemberReplaced = defineScenario({
   spares: 1,
   faults: [change(100, "replace", A)],
   chaosMs: [1_000, 1_000],
-  check: (run) => [...expectMembers(run, [B]), ...expectMarks(run, "member-retired", 1)],
+  check: (run) => [...expectMembers(run, [B]), ...expectEvents(run, "member-retired", 1)],
 });
 
 const deadMemberReplaced = defineScenario({
@@ -189,7 +189,7 @@ function oneSigner(parts: Pick<Scenario, "name" | "about" | "ending">, lost: Mem
   return defineScenario({
     ...FIVE,
     workload: NO_CLIENTS,
-    faults: [{ at: 0, fault: { verb: "aim", mark: "end-signed", times: 1, faults } }, crash(10, D), crash(10, E)],
+    faults: [{ at: 0, fault: { verb: "aim", event: "end-signed", times: 1, faults } }, crash(10, D), crash(10, E)],
     chaosMs: [900, 900],
     calmMs: 3_000,
     script(run) {
@@ -199,7 +199,7 @@ function oneSigner(parts: Pick<Scenario, "name" | "about" | "ending">, lost: Mem
         frame[0] === BLOCK_KIND && frame[2] !== B && to !== A && run.now < run.healedAt ? undefined : frame;
     },
     check: (run) => [
-      ...expectMarks(run, "epoch-started", 3),
+      ...expectEvents(run, "epoch-started", 3),
       ...expectNote(run, "write in the next epoch", { most: 500 }),
     ],
     ...parts,
@@ -241,7 +241,7 @@ const signerNeedsSnapshot = defineScenario({
       () => second.crash(),
     );
   },
-  check: (run) => [...expectMarks(run, "snapshot-restored", 1), ...expectMarks(run, "epoch-started", 2)],
+  check: (run) => [...expectEvents(run, "snapshot-restored", 1), ...expectEvents(run, "epoch-started", 2)],
 });
 
 const logOfEndedEpochs = defineScenario({
@@ -290,7 +290,8 @@ const lostDiskInNewEpoch = defineScenario({
 
 const readAfterTheEnd = defineScenario({
   name: "read-after-the-end",
-  about: "two members lack the End while the third one acknowledges a write of the next epoch: their reads wait",
+  about:
+    "two members lack the epoch certificate while the third one acknowledges a write of the next epoch: their reads wait",
   workload: NO_CLIENTS,
   faults: [
     { at: 1_500, fault: { verb: "partition", groups: [[A], [B], [C]] } },
@@ -320,7 +321,7 @@ const frequentEpochs = defineScenario({
   delays: { kind: "tail", base: 1, mean: 8 },
   workload: { ...DEFAULT_WORKLOAD, clients: 8, rawShare: 0.7, thinkMs: 1 },
   chaosMs: [3_000, 3_000],
-  check: (run) => [...expectMarks(run, "epoch-ended", 50), ...expectMarks(run, "follower-snapshot-restored", 0, 0)],
+  check: (run) => [...expectEvents(run, "epoch-ended", 50), ...expectEvents(run, "follower-snapshot-restored", 0, 0)],
 });
 
 const workersAcrossEpochs = defineScenario({
@@ -331,13 +332,13 @@ const workersAcrossEpochs = defineScenario({
   uses: machineWorkload({ exercises: WORKER_EXERCISES.map((of) => ({ of, weight: 1 })) }),
 });
 
-const forgedEnd = defineScenario({
+const forgedCertificate = defineScenario({
   name: "forged-end",
   about: "a Byzantine member sends certificates that make it the only member",
   ...BYZANTINE,
   rules: { epochRounds: 8 },
   adversaries: { members: [A], behaviours: ["forge"] },
-  check: (run) => [...expectMarks(run, "epoch-ended", 6), ...expectMembers(run, [A, B, C, D])],
+  check: (run) => [...expectEvents(run, "epoch-ended", 6), ...expectMembers(run, [A, B, C, D])],
 });
 
 const falseStateForFollower = defineScenario({
@@ -349,7 +350,7 @@ const falseStateForFollower = defineScenario({
   rules: { epochRounds: 10 },
   faults: [1_000, 2_500, 4_000].map((at) => ({ at, fault: { verb: "wipe", member: D, restartMs: 50 } })),
   chaosMs: [5_000, 5_000],
-  check: (run) => expectMarks(run, "follower-snapshot-restored", 1),
+  check: (run) => expectEvents(run, "follower-snapshot-restored", 1),
 });
 
 const falseStateOfOldEpoch = defineScenario({
@@ -403,7 +404,7 @@ const faultModels = defineScenario({
   spares: 1,
   faults: [change(100, "model"), change(100, "replace", B), change(100, "rotate", C), change(100, "model")],
   chaosMs: [3_500, 3_500],
-  check: (run) => [...expectMembers(run, [A, C, D, E]), ...expectMarks(run, "epoch-started", 16, 16)],
+  check: (run) => [...expectMembers(run, [A, C, D, E]), ...expectEvents(run, "epoch-started", 16, 16)],
 });
 
 const spareStepsIn = defineScenario({
@@ -413,7 +414,7 @@ const spareStepsIn = defineScenario({
   faults: [change(0, "spare"), crash(500, C), { at: 2_000, fault: { verb: "restart", member: C } }, crash(3_000, A)],
   ending: staysDown(A),
   chaosMs: [5_000, 5_000],
-  check: (run) => [...expectMembers(run, [B, C, D]), ...expectMarks(run, "member-retired", 0, 0)],
+  check: (run) => [...expectMembers(run, [B, C, D]), ...expectEvents(run, "member-retired", 0, 0)],
 });
 
 const spareWithMinority = defineScenario({
@@ -464,7 +465,7 @@ const falseDirectories = defineScenario({
       run.submit(A, NEW_ADDRESS);
     });
   },
-  check: (run) => [...expectMarks(run, "epoch-started", 3), ...expectMarks(run, "recovery-started", 0, 0)],
+  check: (run) => [...expectEvents(run, "epoch-started", 3), ...expectEvents(run, "recovery-started", 0, 0)],
 });
 
 /** The k-th action after the promotion of a learner is a crash: of an old member, the learner, or all of them. */
@@ -503,7 +504,7 @@ export const EPOCHS: readonly Scenario[] = [
   readAfterTheEnd,
   frequentEpochs,
   workersAcrossEpochs,
-  forgedEnd,
+  forgedCertificate,
   falseStateForFollower,
   falseStateOfOldEpoch,
   changeByByzantineMember,

@@ -1,9 +1,9 @@
 // Helpers for the scripts and checks of scenarios.
 import { type AuthorIndex, encodeCommand, type Round } from "@quorate/core";
-import type { Mark } from "@quorate/engine";
+import type { TraceEvent } from "@quorate/engine";
 import type { TimedFault } from "../../fault/fault.ts";
 import { wordsOf } from "../../machine/words.ts";
-import type { RunMark } from "../../run/marks.ts";
+import type { RunEvent } from "../../run/event-counts.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import type { Violation } from "../scenario.ts";
 
@@ -25,13 +25,13 @@ export function expectNote(
   return expectThat(value >= least && value <= most, "no-progress", `${name}: ${value}, expected ${least} to ${most}`);
 }
 
-export function expectMarks(
+export function expectEvents(
   { recorder }: ScenarioRun,
-  name: RunMark,
+  name: RunEvent,
   least: number,
   most: number = Number.POSITIVE_INFINITY,
 ): readonly Violation[] {
-  return expectNote({ notes: new Map([[name, 0], ...recorder.marks.counts]) }, name, { least, most });
+  return expectNote({ notes: new Map([[name, 0], ...recorder.traceEvents.counts]) }, name, { least, most });
 }
 
 /** Calls `then` as soon as the condition is true, and looks once a millisecond. */
@@ -67,8 +67,8 @@ export function keepWriting(run: ScenarioRun, members: readonly AuthorIndex[]): 
   };
 }
 
-/** The replica that reaches the mark first restarts at that moment. */
-export const rebootAt = (mark: Mark): TimedFault => ({
+/** The replica that reaches the trace event first restarts at that moment. */
+export const rebootAt = (event: TraceEvent): TimedFault => ({
   at: 0,
-  fault: { verb: "aim", mark, times: 1, faults: [{ at: 0, fault: { verb: "reboot", member: 0 } }] },
+  fault: { verb: "aim", event, times: 1, faults: [{ at: 0, fault: { verb: "reboot", member: 0 } }] },
 });

@@ -1,6 +1,6 @@
-// A cluster enters Byzantine mode while one member is down. A faulty member reaches that member first, hides the End, and supplies
-// a false state under the rule of crash mode. Until the End arrives, no rule can protect the member.
-import { type CommitIndex, decodeEnd, encodeCommand } from "@quorate/core";
+// A cluster enters Byzantine mode while one member is down. A faulty member reaches that member first, hides the epoch certificate, and supplies
+// a false state under the rule of crash mode. Until the epoch certificate arrives, no rule can protect the member.
+import { type CommitIndex, decodeEpochCertificate, encodeCommand } from "@quorate/core";
 import {
   ATTEST,
   ATTESTATION,
@@ -25,7 +25,7 @@ import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { CLUSTER, toyKey, toyKeys } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectMarks, expectNote, expectThat, rebootAt, when } from "./expect.ts";
+import { expectEvents, expectNote, expectThat, rebootAt, when } from "./expect.ts";
 import { FAULTY, supplySnapshots, VICTIM } from "./faulty-source.ts";
 
 const HONEST = [1, 2];
@@ -49,7 +49,7 @@ export function forgeState({ world }: ScenarioRun, index: CommitIndex): OfferedS
 
 /**
  * Whenever the victim asks for a state, the faulty member offers the false one with a valid signature of the new epoch. With
- * `isJoined`, an honest member that has missed the End answers the same under the old epoch.
+ * `isJoined`, an honest member that has missed the epoch certificate answers the same under the old epoch.
  */
 function offerAgain(run: ScenarioRun, state: OfferedState, isJoined: boolean): void {
   const { network, replicas } = run.world;
@@ -65,7 +65,7 @@ function offerAgain(run: ScenarioRun, state: OfferedState, isJoined: boolean): v
   };
 }
 
-/** The faulty member changes a value in the commits that it supplies. A second member has attested that before it had the End. */
+/** The faulty member changes a value in the commits that it supplies. A second member has attested that before it had the epoch certificate. */
 function forgeCommits(run: ScenarioRun, victim: number): void {
   const { network, replicas } = run.world;
   let offer: Extract<Frame, { readonly kind: typeof OFFER }> | undefined;
@@ -96,7 +96,7 @@ const expectStaleReads = ({ notes, world }: ScenarioRun) => [
   ...expectThat(!world.replicas[VICTIM]!.runtime!.isStateSuspect, "no-progress", "the true state is not readable"),
 ];
 
-/** The faulty member withholds the last commit of the epoch, and asks the victim to attest its state after it has the End. */
+/** The faulty member withholds the last commit of the epoch, and asks the victim to attest its state after it has the epoch certificate. */
 function askForAttestation(run: ScenarioRun): void {
   const { network, replicas } = run.world;
   const victim = replicas[VICTIM]!;
@@ -118,12 +118,12 @@ function askForAttestation(run: ScenarioRun): void {
 
 /** The checkers see what the victim does after it has given up its last false state. */
 export function forgetDiscardedStates({ recorder, world }: ScenarioRun, victim: number = VICTIM): void {
-  const { onMark } = recorder;
-  recorder.onMark = (member, mark) => {
-    // A false state from before the End can also be replaced before the replica has compared it.
-    const isReplaced = mark === "snapshot-chosen" && world.replicas[victim]!.disk.ends.length > 0;
-    if (member === victim && (mark === "follower-state-discarded" || isReplaced)) recorder.forgetLog(victim);
-    onMark(member, mark);
+  const { onEvent } = recorder;
+  recorder.onEvent = (member, event) => {
+    // A false state from before the epoch certificate can also be replaced before the replica has compared it.
+    const isReplaced = event === "snapshot-chosen" && world.replicas[victim]!.disk.certificates.length > 0;
+    if (member === victim && (event === "follower-state-discarded" || isReplaced)) recorder.forgetLog(victim);
+    onEvent(member, event);
   };
 }
 
@@ -136,7 +136,7 @@ export function keepReading(run: ScenarioRun, victim: number = VICTIM): void {
 }
 
 interface Attack extends Pick<Scenario, "name" | "about"> {
-  /** The commits by which the false state claims to be newer than the last End. */
+  /** The commits by which the false state claims to be newer than the last epoch certificate. */
   readonly ahead: number;
   readonly faults?: readonly TimedFault[];
   readonly reflects?: boolean;
@@ -155,12 +155,15 @@ function falseState({ ahead, asks = false, faults = [], reflects = false, ...par
       const victim = replicas[VICTIM]!;
       run.after(150, () => run.submit(FAULTY, ["SET", "owner", "honest"]));
       run.after(2_000, () => {
-        const state = forgeState(run, decodeEnd(replicas[FAULTY]!.disk.ends.at(-1)!)!.next.start + ahead);
+        const state = forgeState(
+          run,
+          decodeEpochCertificate(replicas[FAULTY]!.disk.certificates.at(-1)!)!.next.start + ahead,
+        );
         for (const member of HONEST) network.block(member, VICTIM, true);
         const stop = supplySnapshots(run, { round: FAR_ROUND, choose: () => state });
         const reveal = (): void => {
           stop();
-          // The victim gets the End from the faulty member, and asks that member first.
+          // The victim gets the epoch certificate from the faulty member, and asks that member first.
           run.after(1_000, () => network.heal());
           if (reflects) offerAgain(run, state, ahead > 0);
           if (asks) askForAttestation(run);
@@ -174,7 +177,7 @@ function falseState({ ahead, asks = false, faults = [], reflects = false, ...par
     check: (run) => [
       ...expectThat(!run.notes.has("false reads"), "safety", `${run.notes.get("false reads")} false reads`),
       ...expectNote(run, "true reads", { least: 10 }),
-      ...expectMarks(run, "follower-state-discarded", 1),
+      ...expectEvents(run, "follower-state-discarded", 1),
       ...expectThat(!run.notes.has("unproven attestations"), "safety", "a member has attested an unproven state"),
       ...expectStaleReads(run),
       ...(asks ? expectNote(run, "epoch at the request", { least: 1 }) : []),
@@ -184,7 +187,7 @@ function falseState({ ahead, asks = false, faults = [], reflects = false, ...par
 }
 
 /** The victim proves a true state, and is killed before that state is durable. Its log keeps the proof. */
-function outlivedProof(parts: Pick<Scenario, "name" | "about">, loses: "commits" | "state" | "ends"): Scenario {
+function outlivedProof(parts: Pick<Scenario, "name" | "about">, loses: "commits" | "state" | "certificates"): Scenario {
   return defineScenario({
     ...parts,
     stakes: equalStakes(4),
@@ -200,13 +203,14 @@ function outlivedProof(parts: Pick<Scenario, "name" | "about">, loses: "commits"
         disk.keepsUnsynced = true;
         victim.crash();
         disk.model = model;
-        const { start } = decodeEnd(disk.ends[0]!)!.next;
+        const { start } = decodeEpochCertificate(disk.certificates[0]!)!.next;
         run.note("commits that are not durable", start - disk.state!.index);
         if (loses !== "commits") disk.state = undefined;
-        if (loses === "ends") disk.ends = [];
+        if (loses === "certificates") disk.certificates = [];
         for (const member of HONEST) network.block(member, VICTIM, true);
         const state = forgeState(run, start);
-        const stop = loses === "ends" ? supplySnapshots(run, { round: FAR_ROUND, choose: () => state }) : undefined;
+        const stop =
+          loses === "certificates" ? supplySnapshots(run, { round: FAR_ROUND, choose: () => state }) : undefined;
         if (loses === "commits") forgeCommits(run, VICTIM);
         if (loses === "state") offerAgain(run, state, false);
         victim.start();
@@ -237,7 +241,7 @@ function outlivedProof(parts: Pick<Scenario, "name" | "about">, loses: "commits"
       ...expectThat(!run.notes.has("false reads"), "safety", `${run.notes.get("false reads")} false reads`),
       ...expectNote(run, "commits that are not durable", { least: 1 }),
       ...expectNote(run, "true reads", { least: 10 }),
-      ...expectMarks(run, loses === "state" ? "snapshot-refused" : "follower-state-discarded", 1),
+      ...expectEvents(run, loses === "state" ? "snapshot-refused" : "follower-state-discarded", 1),
     ],
   });
 }
@@ -246,7 +250,8 @@ const OBSERVER = 4;
 
 const falseCommitsAttested = defineScenario({
   name: "false-commits-attested",
-  about: "a member that has missed the End attests false commits: an observer that has the End refuses them",
+  about:
+    "a member that has missed the epoch certificate attests false commits: an observer that has the epoch certificate refuses them",
   stakes: equalStakes(4),
   spares: 1,
   workload: { ...DEFAULT_WORKLOAD, clients: 0 },
@@ -269,13 +274,14 @@ const falseCommitsAttested = defineScenario({
   },
   check: (run) => [
     ...expectThat(!run.notes.has("forged"), "safety", "an observer has applied a forged commit"),
-    ...expectMarks(run, "follower-refused", 1),
+    ...expectEvents(run, "follower-refused", 1),
   ],
 });
 
 const minimumFaultModel = defineScenario({
   name: "minimum-fault-model",
-  about: "a faulty member hides the End from a member with a minimum fault model: that member takes no state from it",
+  about:
+    "a faulty member hides the epoch certificate from a member with a minimum fault model: that member takes no state from it",
   stakes: equalStakes(4),
   workload: { ...DEFAULT_WORKLOAD, clients: 0 },
   faults: [{ at: 100, fault: { verb: "crash", member: VICTIM, power: false } }, CHANGE_MODEL],
@@ -302,14 +308,15 @@ const minimumFaultModel = defineScenario({
   check: (run) => [
     ...expectThat(run.notes.get("false states") === 0, "safety", "the member has taken a false state"),
     ...expectNote(run, "true reads", { least: 10 }),
-    ...expectMarks(run, "epoch-too-weak", 1, 1),
+    ...expectEvents(run, "epoch-too-weak", 1, 1),
     ...expectStaleReads(run),
   ],
 });
 
 const learnerBehindEnd = defineScenario({
   name: "learner-behind-end",
-  about: "a faulty member hides an End from a learner, and passes on its earlier request: the learner gets no seat",
+  about:
+    "a faulty member hides an epoch certificate from a learner, and passes on its earlier request: the learner gets no seat",
   stakes: equalStakes(4),
   spares: 1,
   workload: { ...DEFAULT_WORKLOAD, clients: 0 },
@@ -340,17 +347,19 @@ export const FALSE_STATES: readonly Scenario[] = [
   minimumFaultModel,
   falseState({
     name: "false-state-before-end",
-    about: "a member has a false state from before the End: it applies the last commit, and discards the result",
+    about:
+      "a member has a false state from before the epoch certificate: it applies the last commit, and discards the result",
     ahead: -1,
   }),
   falseState({
     name: "false-state-at-end",
-    about: "a member has a false state with the index of the End: it discards that state",
+    about: "a member has a false state with the index of the epoch certificate: it discards that state",
     ahead: 0,
   }),
   falseState({
     name: "false-state-after-end",
-    about: "a member has a false state that claims 2,000 commits after the End: it takes an older, true state",
+    about:
+      "a member has a false state that claims 2,000 commits after the epoch certificate: it takes an older, true state",
     ahead: 2_000,
   }),
   falseState({
@@ -368,7 +377,8 @@ export const FALSE_STATES: readonly Scenario[] = [
   }),
   falseState({
     name: "false-state-attested",
-    about: "a member that has missed the End signs a false state too: that signature proves nothing after the End",
+    about:
+      "a member that has missed the epoch certificate signs a false state too: that signature proves nothing after the epoch certificate",
     ahead: 2_000,
     reflects: true,
   }),
@@ -381,7 +391,8 @@ export const FALSE_STATES: readonly Scenario[] = [
   }),
   falseState({
     name: "false-state-not-attested",
-    about: "a member has the End, and a state without a proof: it attests nothing, and refuses stale reads",
+    about:
+      "a member has the epoch certificate, and a state without a proof: it attests nothing, and refuses stale reads",
     ahead: -1,
     asks: true,
   }),
@@ -403,8 +414,9 @@ export const FALSE_STATES: readonly Scenario[] = [
   outlivedProof(
     {
       name: "proof-without-end",
-      about: "a member has lost the End too, and takes a false state under the old rule: it discards that",
+      about:
+        "a member has lost the epoch certificate too, and takes a false state under the old rule: it discards that",
     },
-    "ends",
+    "certificates",
   ),
 ];

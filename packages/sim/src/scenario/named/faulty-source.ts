@@ -4,7 +4,6 @@ import {
   BLOCK_KIND,
   decodeFrame,
   decodeMessage,
-  END,
   encodeFrame,
   encodeMessage,
   FOLLOW,
@@ -13,6 +12,7 @@ import {
   isSupervisorFrame,
   type Message,
   NO_OFFER,
+  SYNC_DONE,
   WANT,
 } from "@quorate/engine/internals";
 import { type OfferedState, ScriptedSource, Stall } from "../../adversary/scripted-source.ts";
@@ -50,14 +50,15 @@ export function supplySnapshots(run: ScenarioRun, supply: Supply): () => void {
     network.send(FAULTY, victim, "blocks", bytes);
   };
   const answer = (request: Message | undefined): void => {
-    if (request?.kind === WANT && stalls?.() !== true) send(encodeMessage({ kind: END, outcome: GONE, position: 0 }));
+    if (request?.kind === WANT && stalls?.() !== true)
+      send(encodeMessage({ kind: SYNC_DONE, outcome: GONE, position: 0 }));
   };
   const report = (): void => {
     if (!isFaulty) return;
     const clocks = { wall: replicas[FAULTY]!.clock.wall, count: 0, majority: { wall: 0, count: 0 } };
     const times = { ...clocks, sentAt: run.now, echo: 1, heldMs: 0 };
     const rounds = committee.members.map((_, author) => (author === victim ? 0 : round));
-    send(encodeMessage({ kind: HEADS, rounds, ...times, checkpoint: 0, digest: "" }));
+    send(encodeMessage({ kind: HEADS, rounds, ...times, digestIndex: 0, digest: "" }));
     run.after(REPORT_EVERY_MS, report);
   };
   network.tamper = (bytes, from, to) => {

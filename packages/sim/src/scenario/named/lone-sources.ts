@@ -15,7 +15,7 @@ import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { toyKey, toyKeys } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectMarks, expectNote, keepWriting, when } from "./expect.ts";
+import { expectEvents, expectNote, keepWriting, when } from "./expect.ts";
 import { FAR_ROUND, forgeState } from "./false-states.ts";
 import { FAULTY, supplySnapshots, VICTIM } from "./faulty-source.ts";
 
@@ -56,7 +56,7 @@ function loneSource(
       });
     },
     check: (run) => [
-      ...expectMarks(run, "snapshot-abandoned", abandoned),
+      ...expectEvents(run, "snapshot-abandoned", abandoned),
       ...expectNote(run, "caught up after", { most: withinMs }),
     ],
   });
@@ -71,14 +71,15 @@ function cutOff(run: ScenarioRun, forMs: Millis): void {
 const endStateFirst = loneSource(
   {
     name: "end-state-offered-first",
-    about: "a member offers the old state of the last End first, and never ends it: the later offers of others win",
+    about:
+      "a member offers the old state of the last epoch certificate first, and never ends it: the later offers of others win",
     faults: [{ at: 100, fault: { verb: "change", change: "rotate", member: 1 } }],
     spares: 1,
   },
   2_000,
   (run) => {
     const { events, network, replicas } = run.world;
-    const source = new ScriptedSource(() => endlessState(replicas[FAULTY]!.disk.ends[0]!));
+    const source = new ScriptedSource(() => endlessState(replicas[FAULTY]!.disk.certificates[0]!));
     const stall = new Stall(events, STALL_MS);
     network.tamper = (bytes, from, to) => {
       const request = from === VICTIM && to === FAULTY && isSupervisorFrame(bytes) ? decodeFrame(bytes) : undefined;
@@ -94,14 +95,15 @@ const endStateFirst = loneSource(
 const copyUnderOldRule = loneSource(
   {
     name: "copy-under-old-rule",
-    about: "a member hides the End of crash mode, and supplies a state slowly: the copy does not outlast the End long",
+    about:
+      "a member hides the epoch certificate of crash mode, and supplies a state slowly: the copy does not outlast the epoch certificate long",
     fault: { crash: 1, byzantine: 0 },
     faults: [{ at: 1_000, fault: { verb: "change", change: "model", member: 1 } }],
   },
   13_000,
   (run) => {
     const { claim } = forgeState(run, 5_000);
-    const { snapshot } = endlessState(run.world.replicas[FAULTY]!.disk.ends[0]!);
+    const { snapshot } = endlessState(run.world.replicas[FAULTY]!.disk.certificates[0]!);
     const stop = supplySnapshots(run, { round: FAR_ROUND, stallMs: STALL_MS, choose: () => ({ claim, snapshot }) });
     cutOff(run, 1_000);
     when(run, () => run.recorder.restores > 0 || run.mustAnswer, stop);
@@ -171,7 +173,7 @@ const pagesJustInTime = loneSource(
         return undefined;
       }
       const offer = from === passed && bytes[0] === TARGET ? decodeFrame(bytes) : undefined;
-      if (offer?.kind !== TARGET || run.recorder.marks.counts.has("snapshot-abandoned")) return bytes;
+      if (offer?.kind !== TARGET || run.recorder.traceEvents.counts.has("snapshot-abandoned")) return bytes;
       const claim = { ...offer.claim, last: offer.claim.last + 1 };
       return encodeFrame({ ...offer, claim, signature: keys.sign(key, targetStatement(keys, 0, claim, offer.id)) });
     };

@@ -26,8 +26,8 @@ const change = (at: number, kind: Change, member: MemberNumber = 0): TimedFault 
   fault: { verb: "change", change: kind, member },
 });
 
-const expectMark = ({ recorder }: ScenarioRun, mark: string, least: number, most = Number.POSITIVE_INFINITY) =>
-  expectNote({ notes: new Map([[mark, 0], ...recorder.marks.counts]) }, mark, { least, most });
+const expectEvent = ({ recorder }: ScenarioRun, event: string, least: number, most = Number.POSITIVE_INFINITY) =>
+  expectNote({ notes: new Map([[event, 0], ...recorder.traceEvents.counts]) }, event, { least, most });
 
 /** With three members. */
 const [FEEDER, FED] = [3, 4];
@@ -55,7 +55,7 @@ const observersOutliveMembers = defineScenario({
     change(2_000, "unobserve", FEEDER),
   ],
   chaosMs: [3_500, 3_500],
-  check: (run) => [...expectMark(run, "follower-removed", 1), ...expectMark(run, "member-retired", 3)],
+  check: (run) => [...expectEvent(run, "follower-removed", 1), ...expectEvent(run, "member-retired", 3)],
 });
 
 const forgedCommit = defineScenario({
@@ -84,7 +84,7 @@ const forgedCommit = defineScenario({
   },
   check: (run) => [
     ...expectThat(!run.notes.has("forged"), "safety", "an observer has applied a forged commit"),
-    ...expectMark(run, "follower-refused", 1),
+    ...expectEvent(run, "follower-refused", 1),
   ],
 });
 
@@ -163,7 +163,7 @@ const removedObserverReads = defineScenario({
   },
   check: (run) => [
     ...expectThat(!run.notes.has("leaked"), "safety", "a removed observer has got later commits"),
-    ...expectMark(run, "follower-removed", 1),
+    ...expectEvent(run, "follower-removed", 1),
   ],
 });
 

@@ -5,7 +5,7 @@ import { type OfferedState, offeredState } from "../../adversary/scripted-source
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectMarks, expectNote, keepWriting, noteWrite, undecidedRoundOf, when } from "./expect.ts";
+import { expectEvents, expectNote, keepWriting, noteWrite, undecidedRoundOf, when } from "./expect.ts";
 import { REPORT_EVERY_MS, supplySnapshots, VICTIM } from "./faulty-source.ts";
 
 const B = 1;
@@ -44,7 +44,7 @@ function oldSnapshots(parts: Pick<Scenario, "name" | "about">, lateMs: Millis): 
     chaosMs: [60_000, 60_000],
     check: (run) => [
       ...expectNote(run, "old offers", { least: 1 }),
-      ...expectMarks(run, "snapshot-restored", 1, 1),
+      ...expectEvents(run, "snapshot-restored", 1, 1),
       ...expectNote(run, "write", { most: 3_000 }),
     ],
     script(run) {

@@ -8,7 +8,7 @@ import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { FAST_DISK } from "../../world/disk.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectMarks, expectNote, expectThat, keepWriting, when } from "./expect.ts";
+import { expectEvents, expectNote, expectThat, keepWriting, when } from "./expect.ts";
 
 const [A, B, C, D] = [0, 1, 2, 3];
 const PROGRESS_MS: Millis = 10_000;
@@ -24,7 +24,7 @@ function outage(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>, beh
     faults: [{ at: 0, fault: { verb: "crash", member: behind, power: false } }],
     chaosMs: [WRITES_MS + 500, WRITES_MS + 500],
     ending: { progressMs: PROGRESS_MS, ...ending },
-    check: (run) => expectMarks(run, "snapshot-restored", 1),
+    check: (run) => expectEvents(run, "snapshot-restored", 1),
     ...parts,
     script(run) {
       for (const { disk } of run.replicas) disk.losesUnsynced = true;
@@ -71,7 +71,7 @@ const outageAfterRestore = outage(
         for (const member of [A, C]) replicas[member]!.start();
       };
       run.after(WRITES_MS + 200, () => replicas[C]!.start());
-      onMark(run, "snapshot-restored", afterRestore);
+      onEvent(run, "snapshot-restored", afterRestore);
     },
     check: (run) => expectNote(run, "restored", { least: 1 }),
   },
@@ -79,13 +79,13 @@ const outageAfterRestore = outage(
   { fates: [{ member: B, fate: "down" }] },
 );
 
-/** Calls `then` in the same millisecond in which a replica reaches the mark for the first time, before any sync ends. */
-function onMark(run: ScenarioRun, mark: string, then: () => void): void {
-  const { onMark: before } = run.recorder;
-  run.recorder.onMark = (member, reached) => {
+/** Calls `then` in the same millisecond in which a replica reaches the trace event for the first time, before any sync ends. */
+function onEvent(run: ScenarioRun, event: string, then: () => void): void {
+  const { onEvent: before } = run.recorder;
+  run.recorder.onEvent = (member, reached) => {
     before(member, reached);
-    if (reached !== mark) return;
-    run.recorder.onMark = before;
+    if (reached !== event) return;
+    run.recorder.onEvent = before;
     run.after(0, then);
   };
 }
@@ -133,7 +133,7 @@ const cosignedOffer = outage(
       };
       write();
     },
-    check: (run) => [...expectMarks(run, "snapshot-restored", 1), ...expectMarks(run, "snapshot-abandoned", 0, 0)],
+    check: (run) => [...expectEvents(run, "snapshot-restored", 1), ...expectEvents(run, "snapshot-abandoned", 0, 0)],
   },
   D,
   { fates: [{ member: B, fate: "racing" }], race: COSIGNER_RACE, progressMs: 20_000 },
@@ -204,7 +204,7 @@ const replayAfterSnapshot = outage(
         first!.disk.loseState();
         for (const replica of [third!, first!]) replica.start();
       }),
-    check: (run) => expectMarks(run, "follower-snapshot-restored", 1),
+    check: (run) => expectEvents(run, "follower-snapshot-restored", 1),
   },
   C,
   { fates: [] },
@@ -212,7 +212,8 @@ const replayAfterSnapshot = outage(
 
 const lostEndsAndState = defineScenario({
   name: "lost-ends-and-state",
-  about: "a member has only its log, which has deleted the first epoch: it waits for the End, and takes a snapshot",
+  about:
+    "a member has only its log, which has deleted the first epoch: it waits for the epoch certificate, and takes a snapshot",
   rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
   faults: [{ at: 100, fault: { verb: "change", change: "stake", member: A } }],
   ending: { fates: [], progressMs: PROGRESS_MS },
@@ -221,10 +222,10 @@ const lostEndsAndState = defineScenario({
       const replica = run.world.replicas[C]!;
       replica.crash();
       replica.disk.loseState();
-      replica.disk.ends = [];
+      replica.disk.certificates = [];
       replica.start();
     }),
-  check: (run) => expectMarks(run, "state-behind-log", 1),
+  check: (run) => expectEvents(run, "state-behind-log", 1),
 });
 
 const twoCorruptStates = defineScenario({
@@ -241,7 +242,7 @@ const twoCorruptStates = defineScenario({
       }
     });
   },
-  check: (run) => [...expectMarks(run, "state-behind-log", 2, 2), ...expectMarks(run, "recovery-started", 0, 0)],
+  check: (run) => [...expectEvents(run, "state-behind-log", 2, 2), ...expectEvents(run, "recovery-started", 0, 0)],
 });
 
 const noUsableSnapshot = outage(
@@ -264,7 +265,7 @@ const noUsableSnapshot = outage(
       });
     },
     check: (run) => [
-      ...expectMarks(run, "snapshot-unavailable", 1),
+      ...expectEvents(run, "snapshot-unavailable", 1),
       ...expectNote(run, "reported", { least: 1 }),
       ...expectThat(
         run.replicas.every(({ runtime }) => runtime?.snapshotProblem === undefined),

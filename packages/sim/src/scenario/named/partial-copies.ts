@@ -3,7 +3,7 @@ import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { megabits } from "../../world/network.ts";
 import { defineScenario, type Scenario } from "../scenario.ts";
-import { expectMarks, expectNote, when } from "./expect.ts";
+import { expectEvents, expectNote, when } from "./expect.ts";
 
 const BEHIND = 2;
 const KEYS = 1_000;
@@ -19,17 +19,17 @@ function partialCopy(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>
     ...parts,
     script(run) {
       const { transfers } = run.recorder;
-      const { marked } = transfers;
-      transfers.marked = (self, mark, facts) => {
-        if (mark === "snapshot-copied")
+      const { traced: marked } = transfers;
+      transfers.traced = (self, event, facts) => {
+        if (event === "snapshot-copied")
           run.note("fetched share", Number(facts["fetchedBytes"]) / Number(facts["doneBytes"]));
-        marked.call(transfers, self, mark, facts);
+        marked.call(transfers, self, event, facts);
       };
       for (let key = 0; key < KEYS; key++) run.submit(0, ["SET", `key${key}`, VALUE]);
       parts.script?.(run);
     },
     check: (run) => [
-      ...expectMarks(run, "snapshot-restored", 1, 1),
+      ...expectEvents(run, "snapshot-restored", 1, 1),
       ...expectNote(run, "fetched share", { most: shareMax }),
     ],
   });

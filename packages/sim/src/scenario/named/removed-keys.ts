@@ -2,7 +2,7 @@
 import type { MemberNumber } from "@quorate/core";
 import {
   decodeFrame,
-  END_CERTIFICATE,
+  EPOCH_CERTIFICATE,
   encodeFrame,
   FOLLOW,
   type Frame,
@@ -23,17 +23,17 @@ import { expectThat, when } from "./expect.ts";
 const [THIEF, B, C, D, E] = [0, 1, 2, 3, 4];
 const REMOVAL: TimedFault = { at: 100, fault: { verb: "change", change: "remove", member: THIEF } };
 
-/** From the End of its last epoch on, only the script speaks for the thief. Returns the function that sends its frames. */
+/** From the epoch certificate of its last epoch on, only the script speaks for the thief. Returns the function that sends its frames. */
 export function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Frame) => void) {
   const { network } = run.world;
   const own = new WeakSet<Uint8Array>();
   when(
     run,
-    () => run.world.replicas[B]!.disk.ends.length > 0,
+    () => run.world.replicas[B]!.disk.certificates.length > 0,
     () => run.world.replicas[THIEF]!.loseClients(),
   );
   network.tamper = (bytes, from, to) => {
-    if ((from !== THIEF && to !== THIEF) || own.has(bytes) || run.world.replicas[B]!.disk.ends.length === 0)
+    if ((from !== THIEF && to !== THIEF) || own.has(bytes) || run.world.replicas[B]!.disk.certificates.length === 0)
       return bytes;
     if (to === THIEF && isSupervisorFrame(bytes)) received(from, decodeFrame(bytes)!);
     return undefined;
@@ -65,8 +65,8 @@ function endlessCopy(name: string, victim: MemberNumber, faults: readonly TimedF
     chaosMs: [1_000, 1_000],
     calmMs: 500,
     script(run) {
-      const { ends } = run.world.replicas[B]!.disk;
-      const source = new ScriptedSource(() => endlessState(ends[0]!));
+      const { certificates } = run.world.replicas[B]!.disk;
+      const source = new ScriptedSource(() => endlessState(certificates[0]!));
       const send = steal(run, (from, frame) => {
         if (frame.kind === FOLLOW) send(from, { kind: NO_OFFER, id: frame.id, isGone: true, ageMs: 0 });
         const answer = source.answer(from, frame, toyKey(THIEF, 0), 1);
@@ -74,7 +74,7 @@ function endlessCopy(name: string, victim: MemberNumber, faults: readonly TimedF
         if (answer?.kind === PAGE) run.note("pages", 1);
       });
       run.after(700, () => {
-        send(victim, { kind: END_CERTIFICATE, end: ends[0]! });
+        send(victim, { kind: EPOCH_CERTIFICATE, certificate: certificates[0]! });
         send(victim, { kind: POSITION, epoch: 1, isRunning: false });
       });
     },

@@ -98,7 +98,7 @@ const overload = defineScenario({
   tuning: { waitingBytesMax: 20_000 },
   faults: [0, 1, 2].map((member) => ({
     at: 0,
-    fault: { verb: "slow", member, factor: 1, turnMs: 0, syncMs: 2_000, forMs: LONG_MS },
+    fault: { verb: "slow", member, factor: 1, iterationMs: 0, syncMs: 2_000, forMs: LONG_MS },
   })),
   chaosMs: [LONG_MS, LONG_MS],
   script(run) {

@@ -1,7 +1,7 @@
 // In crash mode, a thief has the key of a removed member, and is at first the only peer of another member. The thief supplies a
 // false state, which has the checksum of the true one.
 import type { Millis } from "@quorate/core";
-import { END_CERTIFICATE, FOLLOW, NO_OFFER, POSITION } from "@quorate/engine/internals";
+import { EPOCH_CERTIFICATE, FOLLOW, NO_OFFER, POSITION } from "@quorate/engine/internals";
 import { cryptographicDigester } from "@quorate/machine";
 import { withCollisions } from "../../adversary/checksum-collision.ts";
 import { type OfferedState, offeredState, ScriptedSource } from "../../adversary/scripted-source.ts";
@@ -12,7 +12,7 @@ import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { createToyCrypto, toyKey } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectMarks, expectNote, expectThat, when } from "./expect.ts";
+import { expectEvents, expectNote, expectThat, when } from "./expect.ts";
 import { FAR_ROUND, forgeState, forgetDiscardedStates } from "./false-states.ts";
 import { supplySnapshots, FAULTY as THIEF, VICTIM } from "./faulty-source.ts";
 import { steal } from "./removed-keys.ts";
@@ -26,12 +26,12 @@ interface Theft extends Pick<Scenario, "name" | "about"> {
   /** What happens besides the removal of the thief's member. */
   readonly faults: readonly TimedFault[];
   /** The victim must take this path. */
-  readonly mark: "snapshot-abandoned" | "follower-state-discarded";
+  readonly event: "snapshot-abandoned" | "follower-state-discarded";
   /** Starts the victim, and calls `leave` when the victim may reach the other members. */
   attack(run: ScenarioRun, forged: OfferedState, leave: () => void): void;
 }
 
-function theft({ attack, faults, mark, ...parts }: Theft): Scenario {
+function theft({ attack, faults, event, ...parts }: Theft): Scenario {
   return defineScenario({
     ...parts,
     stakes: equalStakes(4),
@@ -58,19 +58,19 @@ function theft({ attack, faults, mark, ...parts }: Theft): Scenario {
       ...expectThat(!run.notes.has("false reads"), "safety", `${run.notes.get("false reads")} false reads`),
       ...expectThat(hasTrueValue(run), "safety", "the member has kept the false state"),
       ...expectNote(run, "true reads", { least: 10 }),
-      ...expectMarks(run, mark, 1),
+      ...expectEvents(run, event, 1),
     ],
   });
 }
 
-/** Returns a function that forges the state of the newest End. */
+/** Returns a function that forges the state of the newest epoch certificate. */
 function forgeLastState({ recorder, world }: ScenarioRun): () => OfferedState {
   const honest = world.replicas[HONEST[0]!]!;
-  const { onMark } = recorder;
+  const { onEvent } = recorder;
   let last = honest.machine.snapshot();
-  recorder.onMark = (member, mark) => {
-    if (member === honest.self && mark === "end-signed") last = honest.machine.snapshot();
-    onMark(member, mark);
+  recorder.onEvent = (member, event) => {
+    if (member === honest.self && event === "end-signed") last = honest.machine.snapshot();
+    onEvent(member, event);
   };
   return () => offeredState({ ...last, ...withCollisions(last.pieces, VALUE) });
 }
@@ -88,7 +88,7 @@ function hasTrueValue({ world }: ScenarioRun): boolean {
   return "reply" in result && replyValue(result.reply) === VALUE;
 }
 
-/** The thief sends the true End first, so the victim knows that the key is removed. */
+/** The thief sends the true epoch certificate first, so the victim knows that the key is removed. */
 function showEnd(run: ScenarioRun, forged: OfferedState, leave: () => void): void {
   const { replicas } = run.world;
   const source = new ScriptedSource(() => forged);
@@ -99,14 +99,14 @@ function showEnd(run: ScenarioRun, forged: OfferedState, leave: () => void): voi
   });
   replicas[VICTIM]!.start();
   run.after(300, () => {
-    send(VICTIM, { kind: END_CERTIFICATE, end: replicas[HONEST[0]!]!.disk.ends[0]! });
+    send(VICTIM, { kind: EPOCH_CERTIFICATE, certificate: replicas[HONEST[0]!]!.disk.certificates[0]! });
     send(VICTIM, { kind: POSITION, epoch: 1, isRunning: false });
   });
   run.after(1_000, leave);
 }
 
-/** The thief hides the Ends, and supplies its state as a member of epoch 0. */
-function hideEnds(run: ScenarioRun, state: OfferedState, leave: () => void): void {
+/** The thief hides the epoch certificates, and supplies its state as a member of epoch 0. */
+function hideCertificates(run: ScenarioRun, state: OfferedState, leave: () => void): void {
   const victim = run.world.replicas[VICTIM]!;
   const stop = supplySnapshots(run, { round: FAR_ROUND, choose: () => state });
   victim.start();
@@ -128,26 +128,29 @@ function withPoint(run: ScenarioRun, { claim, snapshot }: OfferedState): Offered
 export const STOLEN_KEYS: readonly Scenario[] = [
   theft({
     name: "stolen-key-after-end",
-    about: "a removed key supplies a state with the right checksum to a member that has the End: the member refuses it",
+    about:
+      "a removed key supplies a state with the right checksum to a member that has the epoch certificate: the member refuses it",
     faults: [CRASH],
-    mark: "snapshot-abandoned",
+    event: "snapshot-abandoned",
     attack: showEnd,
   }),
   theft({
     name: "stolen-key-after-lost-disk",
-    about: "a member loses its disk, and takes a false state from a removed key: the End makes it discard that state",
+    about:
+      "a member loses its disk, and takes a false state from a removed key: the epoch certificate makes it discard that state",
     faults: [{ ...CRASH, at: 1_500 }],
-    mark: "follower-state-discarded",
+    event: "follower-state-discarded",
     attack(run, { claim }, leave) {
       run.world.replicas[VICTIM]!.disk.replace();
-      hideEnds(run, forgeState(run, claim.last + 2_000), leave);
+      hideCertificates(run, forgeState(run, claim.last + 2_000), leave);
     },
   }),
   theft({
     name: "stolen-key-before-two-ends",
-    about: "a removed key supplies a state with the checksum of a later End: the member discards that state",
+    about:
+      "a removed key supplies a state with the checksum of a later epoch certificate: the member discards that state",
     faults: [CRASH, { at: 1_000, fault: { verb: "change", change: "stake", member: HONEST[0]! } }],
-    mark: "follower-state-discarded",
-    attack: (run, forged, leave) => hideEnds(run, withPoint(run, forged), leave),
+    event: "follower-state-discarded",
+    attack: (run, forged, leave) => hideCertificates(run, withPoint(run, forged), leave),
   }),
 ];

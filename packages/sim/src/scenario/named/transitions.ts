@@ -6,7 +6,7 @@ import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { FAST_DISK } from "../../world/disk.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import {
-  expectMarks,
+  expectEvents,
   expectNote,
   expectThat,
   keepWriting,
@@ -299,7 +299,7 @@ const founderLosesPower = defineScenario({
     "a founder has applied a commit, and loses power before it has synced a block: it has written no state, and needs no recovery",
   workload: NO_CLIENTS,
   faults: [
-    { at: 0, fault: { verb: "slow", member: C, factor: 1, turnMs: 0, syncMs: 5_000, forMs: 500 } },
+    { at: 0, fault: { verb: "slow", member: C, factor: 1, iterationMs: 0, syncMs: 5_000, forMs: 500 } },
     { at: 500, fault: { verb: "crash", member: C, power: true } },
     { at: 500, fault: { verb: "crash", member: B, power: false } },
     { at: 600, fault: { verb: "restart", member: C } },
@@ -318,7 +318,7 @@ const founderLosesPower = defineScenario({
   check: (run) => [
     ...expectNote(run, "commits in memory", { least: 1 }),
     ...expectNote(run, "commits on the disk", { most: 0 }),
-    ...expectMarks(run, "recovery-started", 0, 0),
+    ...expectEvents(run, "recovery-started", 0, 0),
     ...expectNote(run, "write without the third member", { most: 200 }),
   ],
 });
@@ -333,7 +333,7 @@ const restartsAroundSnapshot = defineScenario({
     { at: 50, fault: { verb: "crash", member: C, power: false } },
     { at: 1_200, fault: { verb: "restart", member: C } },
   ],
-  check: (run) => [...expectMarks(run, "crash-during-snapshot", 1), ...expectMarks(run, "snapshot-resumed", 1)],
+  check: (run) => [...expectEvents(run, "crash-during-snapshot", 1), ...expectEvents(run, "snapshot-resumed", 1)],
 });
 
 const restartAfterWithdrawal = defineScenario({
@@ -352,7 +352,7 @@ const restartAfterWithdrawal = defineScenario({
     run.after(2_000, () => noteWrite(run, A, "write after the restart"));
   },
   check: (run) => [
-    ...expectMarks(run, "crash-after-withdrawal", 1),
+    ...expectEvents(run, "crash-after-withdrawal", 1),
     ...expectNote(run, "write after the restart", { most: 500 }),
   ],
 });
@@ -375,7 +375,7 @@ const commandsOvertaken = defineScenario({
     });
   },
   check: (run) => [
-    ...expectMarks(run, "commands-overtaken", 1),
+    ...expectEvents(run, "commands-overtaken", 1),
     ...expectThat(!run.notes.has("earlier"), "safety", "the overtaken command was applied"),
     ...expectNote(run, "later", { most: 500 }),
   ],

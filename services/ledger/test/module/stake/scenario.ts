@@ -203,7 +203,7 @@ class StakeScript {
       } as const;
       nemesis.apply({
         verb,
-        mark: rng.pick(["end-signed", "epoch-ended", "epoch-started"] as const),
+        event: rng.pick(["end-signed", "epoch-ended", "epoch-started"] as const),
         times: 1,
         faults: [{ at: 0, fault }],
       });

@@ -6,7 +6,7 @@
 // Members mostly sign the same blocks, so places make a certificate much shorter. They only save bytes: a reader restores each list,
 // and checks the signature for that list. So no place in a certificate can make a signature count for another block.
 import { type AuthorIndex, concatBytes, Reader, SIGNATURE_BYTES, Writer } from "@quorate/core";
-import { CERTIFICATE_BYTES_MAX, DIGEST_BYTES } from "../dag/block.ts";
+import { CERTIFICATE_BYTES_MAX, DIGEST_BYTES } from "./block.ts";
 
 /** A member's signature for the hash of several digests. */
 export interface BlockSignature {

@@ -1,9 +1,9 @@
 // The recent rounds as plain data, for displays: blocks, votes, and the state of each slot.
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
-import type { CommitLog } from "../order/commit-log.ts";
-import type { Block } from "./block.ts";
-import { COMMIT, type Dag, type RoundState, SKIP } from "./dag.ts";
-import { hasMember, type Mask } from "./mask.ts";
+import type { Block } from "../dag/block.ts";
+import { COMMIT, type Dag, type RoundState, SKIP } from "../dag/dag.ts";
+import { hasMember, type Mask } from "../dag/mask.ts";
+import type { Committer } from "./committer.ts";
 
 export interface GraphBlock {
   readonly author: AuthorIndex;
@@ -36,16 +36,18 @@ export interface GraphRound {
 }
 
 /** The rounds from `from` on, as one replica sees them. */
-export function graphOf(committee: Committee, dag: Dag, log: CommitLog, from: Round): readonly GraphRound[] {
+export function graphOf(committee: Committee, dag: Dag, committer: Committer, from: Round): readonly GraphRound[] {
   const rounds: GraphRound[] = [];
   for (let round = Math.max(from, dag.floor + 1); round <= dag.top; round++) {
     const state = dag.at(round);
-    const owners = log.slots.of(round);
+    const owners = committer.slots.of(round);
     rounds.push({
       round,
       blocks: committee.members.map((_, author) => describe(state?.blocks[author], dag.members)),
       slots: committee.members.map((_, author) =>
-        owners.includes(author) ? slotOf(state, author, round < log.undecidedRound, committee.thresholds.quorum) : null,
+        owners.includes(author)
+          ? slotOf(state, author, round < committer.undecidedRound, committee.thresholds.quorum)
+          : null,
       ),
     });
   }
@@ -59,7 +61,7 @@ function describe(block: Block | undefined, members: number): GraphBlock | null 
     author,
     round,
     commands,
-    parents: membersOf(block.strong, members),
+    parents: membersOf(block.strongParents, members),
     votes: voteStake,
     isOrdered: inCommittedHistory || isEmpty,
   };
@@ -67,10 +69,10 @@ function describe(block: Block | undefined, members: number): GraphBlock | null 
 
 function slotOf(state: RoundState | undefined, author: AuthorIndex, isPassed: boolean, quorum: number): SlotState {
   const block = state?.blocks[author];
-  const verdict = state?.verdicts[author];
+  const decision = state?.decisions[author];
   if (block !== undefined && block.voteStake >= quorum) return "direct";
-  if (verdict === COMMIT) return "indirect";
-  if (verdict === SKIP) return "skipped";
+  if (decision === COMMIT) return "indirect";
+  if (decision === SKIP) return "skipped";
   if (!isPassed) return "open";
   return block === undefined ? "skipped" : "empty";
 }

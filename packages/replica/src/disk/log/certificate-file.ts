@@ -7,10 +7,10 @@ import { crc32 } from "node:zlib";
 import { deviceError } from "../../base/storage-error.ts";
 import { type Files, type OpenFile, readAll } from "./files.ts";
 
-const NAME = "ends";
+const NAME = "epochs";
 const HEADER_BYTES = 8;
 
-export class EndFile {
+export class CertificateFile {
   /** The certificates that the file had when it was opened. */
   readonly found: readonly Uint8Array[];
   readonly #path: string;
@@ -19,7 +19,7 @@ export class EndFile {
   #sum: number;
   #end = 0;
 
-  static async open(files: Files, directory: string, genesisHash: Uint8Array): Promise<EndFile> {
+  static async open(files: Files, directory: string, genesisHash: Uint8Array): Promise<CertificateFile> {
     const path = join(directory, NAME);
     const file = await ((await files.list(directory)).includes(NAME) ? files.open(path) : files.create(path));
     try {
@@ -29,7 +29,7 @@ export class EndFile {
       file.write(bytes, 0);
       await file.sync();
       await files.syncDirectory(directory);
-      return new EndFile(path, file, bytes, crc32(genesisHash));
+      return new CertificateFile(path, file, bytes, crc32(genesisHash));
     } catch (error) {
       file.close();
       throw error;

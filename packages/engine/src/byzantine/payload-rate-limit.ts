@@ -24,7 +24,7 @@ interface Account {
   at: Millis;
 }
 
-export class PayloadPace {
+export class PayloadRateLimit {
   readonly #committee: Committee;
   readonly #self: AuthorIndex;
   readonly #tuning: Tuning;

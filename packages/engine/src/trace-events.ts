@@ -1,7 +1,7 @@
 // The rare paths of the engine. The engine reports each time that it takes one. A replica writes the report to its log, and the
 // simulator counts the reports and aims faults at them.
 
-export type Mark =
+export type TraceEvent =
   | "recovery-started"
   | "recovery-resumed"
   | "recovery-rejoining"
@@ -44,16 +44,16 @@ export type Mark =
   | "budget-exhausted";
 
 /** The line that a replica logs. */
-interface MarkLine {
+interface TraceLine {
   readonly level: "debug" | "info" | "warn";
   readonly text: string;
 }
 
-const debug = (text: string): MarkLine => ({ level: "debug", text });
-const info = (text: string): MarkLine => ({ level: "info", text });
-const warn = (text: string): MarkLine => ({ level: "warn", text });
+const debug = (text: string): TraceLine => ({ level: "debug", text });
+const info = (text: string): TraceLine => ({ level: "info", text });
+const warn = (text: string): TraceLine => ({ level: "warn", text });
 
-export const MARKS: Readonly<Record<Mark, MarkLine>> = {
+export const TRACE_EVENTS: Readonly<Record<TraceEvent, TraceLine>> = {
   "recovery-started": warn("the block log is incomplete: asking the other members for its blocks"),
   "recovery-resumed": warn("the last start ended during a recovery: asking the other members again"),
   "recovery-rejoining": info("enough members have answered: waiting for the round of the first own block"),
@@ -103,6 +103,6 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
 };
 
 /** The rounds, commits and members of a report. */
-export type MarkFacts = Readonly<Record<string, number | string>>;
+export type TraceFacts = Readonly<Record<string, number | string>>;
 
-export type MarkListener = (mark: Mark, facts: MarkFacts) => void;
+export type Tracer = (event: TraceEvent, facts: TraceFacts) => void;

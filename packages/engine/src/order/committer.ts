@@ -1,21 +1,21 @@
-// Makes commits from the DAG. It passes the slots in order. Each committed slot orders the open blocks in its history.
+// Makes commits from the DAG. It passes the slots in order. Each committed slot orders the unordered blocks in its history.
 //
 // The same blocks give the same commits on every replica, in any order of arrival. Empty blocks make no commits. So the
-// slot of an empty block is passed without a verdict, unless an older block is open.
+// slot of an empty block is passed without a decision, unless an older block is unordered.
 import { type Committee, fromHex, type Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import { COMMIT, type Dag, SKIP } from "../dag/dag.ts";
 import type { Origin, Rules } from "../options.ts";
 import { type CommitPoint, EngineCommit } from "./commit.ts";
+import { Decider } from "./decider.ts";
 import { LogDigest } from "./log-digest.ts";
 import { Slots } from "./slots.ts";
-import { Verdicts } from "./verdicts.ts";
 
-export class CommitLog {
+export class Committer {
   readonly slots: Slots;
   readonly #dag: Dag;
   readonly #rules: Rules;
-  readonly #verdicts: Verdicts;
+  readonly #decider: Decider;
   readonly #digest = new LogDigest();
   /** The blocks of `point.covering`. */
   #covering: Block[] = [];
@@ -28,14 +28,14 @@ export class CommitLog {
   /** True from a restore until the covering anchors have arrived. Only they show which blocks are ordered. */
   isRestoring = false;
   /** The accepted blocks above the horizon that are neither empty nor ordered, in the order of their arrival. */
-  open: Block[] = [];
+  unordered: Block[] = [];
 
   constructor(committee: Committee, rules: Rules, dag: Dag, origin?: Origin) {
     if (origin !== undefined) this.#digest.addBytes(fromHex(origin.digest));
     this.#dag = dag;
     this.#rules = rules;
     this.slots = new Slots(committee, rules);
-    this.#verdicts = new Verdicts(committee, dag, this.slots);
+    this.#decider = new Decider(committee, dag, this.slots);
     this.point = {
       index: origin?.index ?? 0,
       round: 0,
@@ -56,7 +56,7 @@ export class CommitLog {
 
   /** Call it for each block that enters the DAG. */
   accepted(block: Block): void {
-    if (!block.isEmpty && block.round > this.horizon) this.open.push(block);
+    if (!block.isEmpty && block.round > this.horizon) this.unordered.push(block);
   }
 
   /** Passes slots as far as possible and adds the commits to `commits`. */
@@ -74,24 +74,24 @@ export class CommitLog {
         continue;
       }
       const block = state.blocks[author];
-      if (block !== undefined && this.#verdicts.isCommitted(block)) this.#commit(block, commits);
-      else if (block?.isEmpty === true && !this.#isOpenBelow(block.round)) this.#rank += 1;
+      if (block !== undefined && this.#decider.isCommitted(block)) this.#commit(block, commits);
+      else if (block?.isEmpty === true && !this.#hasUnorderedBelow(block.round)) this.#rank += 1;
       else {
-        const verdict = this.#verdicts.of(this.undecidedRound, author);
-        if (verdict === SKIP) this.#rank += 1;
-        else if (verdict === COMMIT) this.#commit(block!, commits);
+        const decision = this.#decider.of(this.undecidedRound, author);
+        if (decision === SKIP) this.#rank += 1;
+        else if (decision === COMMIT) this.#commit(block!, commits);
         else return;
       }
     }
   }
 
-  /** Makes a commit of each open block, in the order of the slots. Other members may order them differently. */
-  orderOpen(commits: EngineCommit[]): void {
+  /** Makes a commit of each unordered block, in the order of the slots. Other members may order them differently. */
+  orderRemaining(commits: EngineCommit[]): void {
     const { members } = this.#dag;
     // Members without a slot come last.
     const rankOf = ({ author, round }: Block): number =>
       (this.slots.of(round).indexOf(author) + members + 1) % (members + 1);
-    const blocks = this.open.splice(0).sort((a, b) => a.round - b.round || rankOf(a) - rankOf(b));
+    const blocks = this.unordered.splice(0).sort((a, b) => a.round - b.round || rankOf(a) - rankOf(b));
     for (const block of blocks) this.#append(block, [block], commits);
   }
 
@@ -104,14 +104,15 @@ export class CommitLog {
     this.undecidedRound = Math.max(1, point.round + (point.ownersChanged ? 1 : 0));
     this.#rank = point.ownersChanged || point.round === 0 ? 0 : this.slots.of(point.round).indexOf(point.author) + 1;
     this.#covering = [];
-    this.open = [];
+    this.unordered = [];
     this.isRestoring = true;
   }
 
-  /** Removes the open blocks that have fallen below the horizon. */
+  /** Removes the unordered blocks that have fallen below the horizon. */
   expire(): void {
     const { horizon } = this;
-    if (this.open.some(({ round }) => round <= horizon)) this.open = this.open.filter(({ round }) => round > horizon);
+    if (this.unordered.some(({ round }) => round <= horizon))
+      this.unordered = this.unordered.filter(({ round }) => round > horizon);
   }
 
   /** Ends a restore if the DAG has all covering anchors: sets `inCommittedHistory` in their histories. */
@@ -121,20 +122,20 @@ export class CommitLog {
     if (anchors.length < covering.length) return false;
     for (const anchor of anchors) this.#cover(anchor, round - this.#rules.gcDepth, [], []);
     this.#covering = anchors;
-    this.open = this.open.filter((block) => !block.inCommittedHistory);
+    this.unordered = this.unordered.filter((block) => !block.inCommittedHistory);
     this.isRestoring = false;
     return true;
   }
 
-  #isOpenBelow(round: Round): boolean {
-    for (const block of this.open) if (block.round < round) return true;
+  #hasUnorderedBelow(round: Round): boolean {
+    for (const block of this.unordered) if (block.round < round) return true;
     return false;
   }
 
-  /** Passes the slot of a committed block. Makes a commit if the block's history has an open block. */
+  /** Passes the slot of a committed block. Makes a commit if the block's history has an unordered block. */
   #commit(anchor: Block, commits: EngineCommit[]): void {
     this.#rank += 1;
-    if (anchor.isEmpty && !this.#isOpenBelow(anchor.round)) return;
+    if (anchor.isEmpty && !this.#hasUnorderedBelow(anchor.round)) return;
     const horizon = anchor.round - this.#rules.gcDepth;
     const reached: Block[] = [];
     const within: Block[] = [];
@@ -148,7 +149,7 @@ export class CommitLog {
     blocks.sort(
       (a, b) => a.round - b.round || ((a.author + anchor.round) % members) - ((b.author + anchor.round) % members),
     );
-    this.open = this.open.filter((block) => !block.inCommittedHistory);
+    this.unordered = this.unordered.filter((block) => !block.inCommittedHistory);
     this.#covering = this.#covering.filter((block) => block.round > horizon && !within.includes(block));
     this.#covering.push(anchor);
     this.#append(anchor, blocks, commits);
@@ -184,7 +185,7 @@ export class CommitLog {
     // The remaining slots of the anchor's round are dropped. All later rounds are decided again with the new owners.
     this.undecidedRound = round + 1;
     this.#rank = 0;
-    this.#verdicts.reset(round);
+    this.#decider.reset(round);
   }
 
   /**

@@ -1,9 +1,9 @@
 // The commits that an observer has verified, with their proofs. It passes them on unchanged, so no observer trusts another one.
 import type { CommitIndex } from "@quorate/core";
-import { isProven } from "../epochs/attestations.ts";
-import type { Ends } from "../epochs/ends.ts";
-import { type Attested, LATER_CLAIMS_MAX } from "../epochs/frames.ts";
 import type { Keys } from "../supervisor-interface.ts";
+import { isProven } from "./attestations.ts";
+import type { EpochChain } from "./epoch-chain.ts";
+import { type Attested, LATER_CLAIMS_MAX } from "./frames.ts";
 
 /** The bytes of the commits of a claim. */
 export interface Batch extends Attested {
@@ -15,15 +15,15 @@ const BATCH_WEIGHT = 2048;
 const OFFER_BYTES_MAX = 2 * 1024 * 1024;
 
 export class Relay {
-  readonly #ends: Ends;
+  readonly #epochs: EpochChain;
   readonly #keys: Keys;
   readonly #weightMax: number;
   /** Without gaps. `epoch` is the last one in which the signatures were checked. */
   #batches: (Batch & { epoch: number })[] = [];
   #weight = 0;
 
-  constructor(ends: Ends, keys: Keys, weightMax: number) {
-    this.#ends = ends;
+  constructor(epochs: EpochChain, keys: Keys, weightMax: number) {
+    this.#epochs = epochs;
     this.#keys = keys;
     this.#weightMax = weightMax;
   }
@@ -65,8 +65,8 @@ export class Relay {
 
   /** Only the members of the newest epoch count as signers. */
   #isValid(batch: Batch & { epoch: number }): boolean {
-    const { epoch } = this.#ends.epoch;
-    if (batch.epoch !== epoch && isProven(this.#ends, this.#keys, batch.claim, batch.signatures)) batch.epoch = epoch;
+    const { epoch } = this.#epochs.epoch;
+    if (batch.epoch !== epoch && isProven(this.#epochs, this.#keys, batch.claim, batch.signatures)) batch.epoch = epoch;
     return batch.epoch === epoch;
   }
 }

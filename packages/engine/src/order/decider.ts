@@ -1,4 +1,4 @@
-// Decides each slot: committed, skipped or undecided. A verdict depends only on the DAG and the slot owners. It never
+// Decides each slot: committed, skipped or undecided. A decision depends only on the DAG and the slot owners. It never
 // changes while the owners stay the same.
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
@@ -6,7 +6,7 @@ import { COMMIT, type Dag, type RoundState, SKIP, UNDECIDED } from "../dag/dag.t
 import { hasMember } from "../dag/mask.ts";
 import { type Slots, WAVE } from "./slots.ts";
 
-export class Verdicts {
+export class Decider {
   readonly #committee: Committee;
   readonly #dag: Dag;
   readonly #slots: Slots;
@@ -27,18 +27,18 @@ export class Verdicts {
     return block.voteStake >= this.#committee.thresholds.quorum;
   }
 
-  /** The verdict on a slot of `undecidedRound`. All slots of lower rounds must be passed. */
+  /** The decision on a slot of `undecidedRound`. All slots of lower rounds must be passed. */
   of(undecidedRound: Round, author: AuthorIndex): number {
     const state = this.#dag.at(undecidedRound);
     if (state === undefined) return UNDECIDED;
     if (this.#evaluated !== this.#dag.additions) this.#evaluate(undecidedRound);
-    return state.verdicts[author]!;
+    return state.decisions[author]!;
   }
 
-  /** Discards the verdicts above a round, because the owners have changed. */
+  /** Discards the decisions above a round, because the owners have changed. */
   reset(above: Round): void {
     this.#evaluated = -1;
-    for (let round = above + 1; round <= this.#dag.top; round++) this.#dag.at(round)?.verdicts.fill(UNDECIDED);
+    for (let round = above + 1; round <= this.#dag.top; round++) this.#dag.at(round)?.decisions.fill(UNDECIDED);
   }
 
   /** Evaluates the rounds from the newest down to `undecidedRound`, so that an anchor is decided before its slots. */
@@ -48,7 +48,7 @@ export class Verdicts {
       const state = this.#dag.at(round)!;
       const owners = this.#slots.of(round);
       for (const author of owners)
-        if (state.verdicts[author] === UNDECIDED) state.verdicts[author] = this.#decide(state, author, next[author]);
+        if (state.decisions[author] === UNDECIDED) state.decisions[author] = this.#decide(state, author, next[author]);
       for (let author = 0; author < next.length; author++) next[author] = state.blocks[author] ?? next[author];
       state.anchor = this.#anchorFrom(state, owners);
     }
@@ -77,7 +77,7 @@ export class Verdicts {
   #voteStake(above: RoundState, author: AuthorIndex, reached: boolean): number {
     let stake = 0;
     for (const vote of above.blocks)
-      if (vote !== undefined && hasMember(vote.strong, author) && (!reached || this.#dag.isReached(vote)))
+      if (vote !== undefined && hasMember(vote.strongParents, author) && (!reached || this.#dag.isReached(vote)))
         stake += this.#committee.stakes[vote.author]!;
     return stake;
   }
@@ -85,8 +85,8 @@ export class Verdicts {
   /** The committed block of the first slot from this round on that is not skipped; undefined while that slot is undecided. */
   #anchorFrom(state: RoundState, owners: readonly AuthorIndex[]): Block | undefined {
     for (const author of owners) {
-      const verdict = state.verdicts[author];
-      if (verdict !== SKIP) return verdict === COMMIT ? state.blocks[author] : undefined;
+      const decision = state.decisions[author];
+      if (decision !== SKIP) return decision === COMMIT ? state.blocks[author] : undefined;
     }
     return this.#dag.at(state.round + 1)?.anchor;
   }

@@ -1,12 +1,12 @@
 // Decides when to make the next block.
 //
-// A member starts a round if its clients have commands, or if blocks are open. Each other member then makes one block
+// A member starts a round if its clients have commands, or if blocks are unordered. Each other member then makes one block
 // in that round. Otherwise the cluster makes no blocks.
 import type { AuthorIndex, Committee, Millis, Round } from "@quorate/core";
 import type { Dag } from "../dag/dag.ts";
 
-/** The inputs of `Pace.next`, besides the DAG. */
-export interface PaceInputs {
+/** The inputs of `Pacemaker.next`, besides the DAG. */
+export interface PacemakerInputs {
   /** Newest own block, durable or not. */
   readonly ownRound: Round;
   /** Least round that is allowed after a lost disk or a withdrawal. */
@@ -19,11 +19,11 @@ export interface PaceInputs {
   readonly commands: number;
   /** The next block should carry a tick. */
   readonly isTicking: boolean;
-  /** Blocks are open, or a member or a read needs more rounds. */
+  /** Blocks are unordered, or a member or a read needs more rounds. */
   readonly isNeeded: boolean;
 }
 
-/** Bounds of `Pace.batchMs`. */
+/** Bounds of `Pacemaker.batchMs`. */
 const BATCH_MS_MIN: Millis = 2;
 const BATCH_MS_MAX: Millis = 8;
 /**
@@ -34,7 +34,7 @@ const RETURNING_SHARE = 0.9;
 /** The replica waits only for members that made a block in this number of recent rounds. */
 const RECENT_ROUNDS = 3;
 
-export class Pace {
+export class Pacemaker {
   readonly #committee: Committee;
   readonly #self: AuthorIndex;
   readonly #dag: Dag;
@@ -44,7 +44,7 @@ export class Pace {
   /** Usual time of a message to another member, and of a sync. */
   #messageMs: Millis = 1;
   #syncMs: Millis = 1;
-  /** Duration of all turns since the last own block, and its moving average. */
+  /** Duration of all iterations since the last own block, and its moving average. */
   #workMs: Millis = 0;
   #roundWorkMs: Millis = 0;
   #wantedRound: Round = 0;
@@ -52,7 +52,7 @@ export class Pace {
   /** Own commands that were committed since the last block, and when the last of them was. */
   #committed = 0;
   #committedAt: Millis = 0;
-  /** Duration of all turns. */
+  /** Duration of all iterations. */
   workedMs: Millis = 0;
   /** Of this member and the linked ones. */
   linkedStake: number;
@@ -97,7 +97,7 @@ export class Pace {
     this.#syncMs += (ms - this.#syncMs) / 8;
   }
 
-  measuredTurn(ms: Millis): void {
+  measuredIteration(ms: Millis): void {
     this.#workMs += ms;
     this.workedMs += ms;
   }
@@ -122,7 +122,7 @@ export class Pace {
   }
 
   /** The round for which to make a block now; 0 for none. */
-  next(now: Millis, inputs: PaceInputs): Round {
+  next(now: Millis, inputs: PacemakerInputs): Round {
     const round = this.#next(now, inputs);
     if (round === 0) return 0;
     this.#committed = 0;
@@ -133,7 +133,7 @@ export class Pace {
 
   #next(
     now: Millis,
-    { commands, undecidedRound, isNeeded, isTicking, isWriting, ownRound, roundMin }: PaceInputs,
+    { commands, undecidedRound, isNeeded, isTicking, isWriting, ownRound, roundMin }: PacemakerInputs,
   ): Round {
     const { tip, top } = this.#dag;
     this.wakeAt = Number.POSITIVE_INFINITY;
@@ -160,7 +160,7 @@ export class Pace {
       this.#wantedRound = round;
       this.#wantedSince = now;
     }
-    // If the round is only needed for open blocks, wait longer: blocks in transit usually order them.
+    // If the round is only needed for unordered blocks, wait longer: blocks in transit usually order them.
     const usual = this.#messageMs + this.#syncMs;
     return this.#wantedSince + (isWanted ? Math.max(this.batchMs, usual / 4) : usual * 3);
   }

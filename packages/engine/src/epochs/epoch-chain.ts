@@ -1,21 +1,21 @@
-// The chain of End certificates, and the signatures for the next one.
+// The chain of epoch certificates, and the signatures for the next one.
 //
-// An End needs a quorum, also in crash mode. The signers then include an honest member that stays up and holds the last state of
+// An epoch certificate needs a quorum, also in crash mode. The signers then include an honest member that stays up and holds the last state of
 // the epoch. With fewer signers, the only holder could crash after the other members have stopped their runtimes.
 import {
   type CommitIndex,
   type Committee,
   createCommittee,
   type Digest,
-  decodeEnd,
-  type End,
-  type EndHeader,
+  decodeEpochCertificate,
   type Epoch,
+  type EpochCertificate,
+  type EpochEnd,
   type EpochMember,
-  encodeEnd,
-  endStatement,
+  encodeEpochCertificate,
+  epochEndStatement,
   invariant,
-  isEndOf,
+  isCertificateOf,
   type MemberNumber,
   removesKey,
   signedStake,
@@ -24,7 +24,7 @@ import type { Keys } from "../supervisor-interface.ts";
 
 /** The own signature of the present epoch's end, and the valid signatures so far. */
 interface Signing {
-  readonly header: EndHeader;
+  readonly header: EpochEnd;
   readonly statement: Uint8Array;
   readonly own: Uint8Array;
   readonly signatures: Map<MemberNumber, Uint8Array>;
@@ -34,7 +34,7 @@ export function stakeOf({ members }: Epoch, numbers: readonly MemberNumber[]): n
   return members.reduce((sum, { number, stake }) => sum + (numbers.includes(number) ? stake : 0), 0);
 }
 
-export class Ends {
+export class EpochChain {
   readonly #cluster: string;
   readonly #keys: Keys;
   readonly #encoded: Uint8Array[] = [];
@@ -43,7 +43,7 @@ export class Ends {
   committee: Committee;
   /** The epoch before it, and the certificate that ended that epoch. */
   previous: Epoch | undefined;
-  last: End | undefined;
+  last: EpochCertificate | undefined;
   /** This replica in the newest epoch. */
   self: EpochMember | undefined;
   /** This replica in the last epoch that named it. */
@@ -55,7 +55,7 @@ export class Ends {
    * the key. Otherwise the first epoch. A state from before this epoch needs a proof.
    */
   distrusting: Epoch;
-  /** The digest in the End before that epoch. The machine makes it a cryptographic one; other Ends may have a checksum. */
+  /** The digest in the epoch certificate before that epoch. The machine makes it a cryptographic one; other epoch certificates may have a checksum. */
   provenDigest: Digest | undefined;
   /** By epoch: its Byzantine bound. */
   readonly bounds: number[] = [];
@@ -85,31 +85,31 @@ export class Ends {
 
   /** Whether the certificate is valid, and ends the newest epoch. `other`: it concerns another epoch. */
   check(bytes: Uint8Array): "valid" | "other" | "false" {
-    const end = decodeEnd(bytes);
-    if (end === undefined) return "false";
-    if (end.next.epoch !== this.epoch.epoch + 1) return "other";
-    return this.isValid(end) ? "valid" : "false";
+    const certificate = decodeEpochCertificate(bytes);
+    if (certificate === undefined) return "false";
+    if (certificate.next.epoch !== this.epoch.epoch + 1) return "other";
+    return this.isValid(certificate) ? "valid" : "false";
   }
 
-  isValid(end: End): boolean {
-    return isEndOf(this.#cluster, this.epoch, end, this.#keys.verify);
+  isValid(certificate: EpochCertificate): boolean {
+    return isCertificateOf(this.#cluster, this.epoch, certificate, this.#keys.verify);
   }
 
   /** Takes a certificate that was valid. */
   add(bytes: Uint8Array): void {
-    const end = decodeEnd(bytes);
-    invariant(end?.next.epoch === this.epoch.epoch + 1, "a stored certificate does not follow the one before");
+    const certificate = decodeEpochCertificate(bytes);
+    invariant(certificate?.next.epoch === this.epoch.epoch + 1, "a stored certificate does not follow the one before");
     this.#encoded.push(bytes);
     this.previous = this.epoch;
-    this.last = end;
-    if (end.next.fault.byzantine > 0 || removesKey(this.epoch, end.next)) {
-      this.distrusting = end.next;
-      this.provenDigest = end.digest;
+    this.last = certificate;
+    if (certificate.next.fault.byzantine > 0 || removesKey(this.epoch, certificate.next)) {
+      this.distrusting = certificate.next;
+      this.provenDigest = certificate.digest;
     }
-    this.committee = createCommittee(end.next);
+    this.committee = createCommittee(certificate.next);
     this.#signing = undefined;
     this.#unchecked.clear();
-    this.#enter(end.next);
+    this.#enter(certificate.next);
   }
 
   /** Defined after `sign`. */
@@ -118,9 +118,9 @@ export class Ends {
   }
 
   /** Call it when the last state of the newest epoch is durable. */
-  sign(header: EndHeader): void {
+  sign(header: EpochEnd): void {
     const { number, publicKey } = this.self!;
-    const statement = endStatement(this.#cluster, header);
+    const statement = epochEndStatement(this.#cluster, header);
     const own = this.#keys.sign(publicKey, statement);
     this.#signing = { header, statement, own, signatures: new Map([[number, own]]) };
   }
@@ -139,7 +139,9 @@ export class Ends {
         signatures.set(number, signature);
     }
     this.#unchecked.clear();
-    return signedStake(this.epoch, signatures) >= this.stakeNeeded ? encodeEnd({ ...header, signatures }) : undefined;
+    return signedStake(this.epoch, signatures) >= this.stakeNeeded
+      ? encodeEpochCertificate({ ...header, signatures })
+      : undefined;
   }
 
   get stakeNeeded(): number {

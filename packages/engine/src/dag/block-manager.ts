@@ -18,7 +18,7 @@ export interface MissingBlock {
   readonly holder: AuthorIndex;
 }
 
-export interface IntakeEvents {
+export interface BlockManagerEvents {
   /** Blocks of this round and below can never be ordered. */
   horizon(): Round;
   accepted(block: Block): void;
@@ -27,11 +27,11 @@ export interface IntakeEvents {
 /** One number for a round and an author. */
 const keyOf = (round: Round, author: AuthorIndex): number => round * 128 + author;
 
-export class Intake {
+export class BlockManager {
   readonly #committee: Committee;
   readonly #self: AuthorIndex;
   readonly #dag: Dag;
-  readonly #events: IntakeEvents;
+  readonly #events: BlockManagerEvents;
   /** Pending blocks, by the key of one missing parent. */
   readonly #waiting = new Map<number, Block[]>();
   readonly #waitingKeys = new Set<number>();
@@ -40,7 +40,7 @@ export class Intake {
   /** A member that sent a block of a round far above the DAG. */
   farAhead: AuthorIndex | undefined;
 
-  constructor(committee: Committee, self: AuthorIndex, dag: Dag, events: IntakeEvents) {
+  constructor(committee: Committee, self: AuthorIndex, dag: Dag, events: BlockManagerEvents) {
     this.#self = self;
     this.#committee = committee;
     this.#dag = dag;
@@ -112,7 +112,7 @@ export class Intake {
 
   /** Accepts the block if its parents are in the DAG. Returns whether the block was accepted. */
   #place(block: Block, from: AuthorIndex): boolean {
-    const { author, round, strong } = block;
+    const { author, round, strongParents } = block;
     const horizon = this.#events.horizon();
     const parents: Block[] = [];
     let lacking = -1;
@@ -126,11 +126,11 @@ export class Intake {
     };
     const before = this.#dag.at(round - 1)?.blocks;
     for (let member = 0; round > 1 && member < this.#dag.members; member++) {
-      if (!hasMember(strong, member)) continue;
+      if (!hasMember(strongParents, member)) continue;
       if (before?.[member] === undefined) reach(round - 1, member);
       else parents.push(before[member]!);
     }
-    block.forEachLate(this.#dag.members, reach);
+    block.forEachWeakParent(this.#dag.members, reach);
     const key = keyOf(round, author);
     if (lacking >= 0) {
       if (this.#waitingBytes + block.size > WAITING_BYTES_MAX && !this.mustKeep(block)) return false;
@@ -148,7 +148,7 @@ export class Intake {
     // Fetch the blocks of the same round that the author voted for. An idle member would not get them otherwise.
     const { blocks } = this.#dag.at(round)!;
     for (let member = 0; member < blocks.length; member++)
-      if (blocks[member] === undefined && hasMember(block.same, member)) this.#miss(round, member, author);
+      if (blocks[member] === undefined && hasMember(block.sameRoundVotes, member)) this.#miss(round, member, author);
     this.#events.accepted(block);
     return true;
   }
@@ -163,10 +163,10 @@ export class Intake {
     const { stakes, thresholds } = this.#committee;
     if (block.round === 1) return true;
     let stake = 0;
-    for (const [member, own] of stakes.entries()) if (hasMember(block.strong, member)) stake += own;
+    for (const [member, own] of stakes.entries()) if (hasMember(block.strongParents, member)) stake += own;
     if (stake < thresholds.quorum) return false;
     if (block.previous !== block.round - 1 || block.recovered) return true;
     const before = this.#dag.get(block.previous, block.author);
-    return before === undefined || before.same.every((word, at) => (word & ~block.strong[at]!) === 0);
+    return before === undefined || before.sameRoundVotes.every((word, at) => (word & ~block.strongParents[at]!) === 0);
   }
 }

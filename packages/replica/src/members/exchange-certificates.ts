@@ -6,32 +6,32 @@ import { z } from "zod";
 import { INQUIRY_BYTES_MAX } from "../transport/inquiry.ts";
 import type { Inquire } from "../transport/transport.ts";
 
-export type EndHolder = Pick<Supervisor, "endsFrom" | "epoch" | "takeEnd">;
+export type CertificateHolder = Pick<Supervisor, "certificatesFrom" | "epoch" | "takeCertificate">;
 
 /** `epoch` is the newest one of the sender, and `ends` are certificates that the receiver lacks. */
-export interface EndsMessage {
-  readonly kind: "ends";
+export interface CertificatesMessage {
+  readonly kind: "certificates";
   readonly epoch: number;
-  readonly ends: readonly string[];
+  readonly certificates: readonly string[];
 }
 
 /** Each certificate costs the receiver a sync. */
-const ENDS_MAX = 64;
+const CERTIFICATES_MAX = 64;
 
-export const endsMessage: z.ZodType<EndsMessage> = z.object({
-  kind: z.literal("ends"),
+export const certificatesMessage: z.ZodType<CertificatesMessage> = z.object({
+  kind: z.literal("certificates"),
   epoch: z.int().nonnegative(),
-  ends: listOf(z.string()).max(ENDS_MAX),
+  certificates: listOf(z.string()).max(CERTIFICATES_MAX),
 });
 
 /** The rest follows in the next exchange. */
 const REQUESTS_MAX = 8;
 
 /** Rejects if the other side does not answer. */
-export async function exchangeEnds(own: EndHolder, inquire: Inquire): Promise<void> {
+export async function exchangeCertificates(own: CertificateHolder, inquire: Inquire): Promise<void> {
   let theirs = own.epoch.epoch;
   for (let count = 0; count < REQUESTS_MAX; count++) {
-    const answer = endsMessage.safeParse(await inquire(messageFor(own, theirs))).data;
+    const answer = certificatesMessage.safeParse(await inquire(messageFor(own, theirs))).data;
     if (answer === undefined) return;
     const hasProgress = take(own, answer) || answer.epoch !== theirs;
     theirs = answer.epoch;
@@ -39,26 +39,26 @@ export async function exchangeEnds(own: EndHolder, inquire: Inquire): Promise<vo
   }
 }
 
-export function answerEnds(own: EndHolder, request: EndsMessage): EndsMessage {
+export function answerCertificates(own: CertificateHolder, request: CertificatesMessage): CertificatesMessage {
   take(own, request);
   return messageFor(own, request.epoch);
 }
 
 /** Stops at the first certificate that is refused, so that a message costs at most one useless check. */
-function take(own: EndHolder, { ends }: EndsMessage): boolean {
+function take(own: CertificateHolder, { certificates }: CertificatesMessage): boolean {
   const before = own.epoch;
-  for (const end of ends) if (!own.takeEnd(Uint8Array.from(Buffer.from(end, "base64")))) break;
+  for (const end of certificates) if (!own.takeCertificate(Uint8Array.from(Buffer.from(end, "base64")))) break;
   return own.epoch !== before;
 }
 
-function messageFor(own: EndHolder, theirs: number): EndsMessage {
-  const ends: string[] = [];
+function messageFor(own: CertificateHolder, theirs: number): CertificatesMessage {
+  const certificates: string[] = [];
   let bytes = 1024;
-  for (const end of own.endsFrom(theirs).slice(0, ENDS_MAX)) {
-    const text = Buffer.from(end).toString("base64");
+  for (const certificate of own.certificatesFrom(theirs).slice(0, CERTIFICATES_MAX)) {
+    const text = Buffer.from(certificate).toString("base64");
     bytes += text.length;
     if (bytes > INQUIRY_BYTES_MAX) break;
-    ends.push(text);
+    certificates.push(text);
   }
-  return { kind: "ends", epoch: own.epoch.epoch, ends };
+  return { kind: "certificates", epoch: own.epoch.epoch, certificates };
 }

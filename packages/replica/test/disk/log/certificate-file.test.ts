@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { EndFile } from "../../../src/disk/log/end-file.ts";
+import { CertificateFile } from "../../../src/disk/log/certificate-file.ts";
 import { MemoryFiles } from "./memory-files.ts";
 
 const HASH = new Uint8Array(32).fill(1);
@@ -8,7 +8,7 @@ const certificates = fc.array(fc.uint8Array({ minLength: 1, maxLength: 1_500, si
   minLength: 1,
   maxLength: 5,
 });
-const open = (files: MemoryFiles, hash = HASH): Promise<EndFile> => EndFile.open(files, "/data", hash);
+const open = (files: MemoryFiles, hash = HASH): Promise<CertificateFile> => CertificateFile.open(files, "/data", hash);
 
 it("a power loss keeps each appended certificate, and the torn one whole or not at all", async () => {
   await fc.assert(
@@ -37,7 +37,7 @@ it("a corrupt certificate and all later ones are dropped, and can be appended ag
       const files = new MemoryFiles();
       const first = await open(files);
       for (const certificate of all) first.append(certificate);
-      const bytes = files.bytesOf("/data/ends");
+      const bytes = files.bytesOf("/data/epochs");
       bytes[at % bytes.length]! ^= 1;
       const second = await open(files);
       expect(second.found.length).toBeLessThan(all.length);
@@ -53,8 +53,8 @@ it("a certificate whose sync has failed is durable after the next opening", asyn
   const files = new MemoryFiles();
   const certificate = new Uint8Array(1_500).fill(7);
   const failed = await open(files);
-  files.failsNextSync = /ends/;
-  expect(() => failed.append(certificate)).toThrow("/data/ends");
+  files.failsNextSync = /epochs/;
+  expect(() => failed.append(certificate)).toThrow("/data/epochs");
   expect((await open(files)).found).toEqual([certificate]);
   expect((await open(files.afterPowerLoss({ sector: () => false, names: () => 0 }))).found).toEqual([certificate]);
 });
