@@ -41,6 +41,7 @@ export {
   writePrivateKey,
 } from "./crypto/keys.ts";
 export { createNodeCrypto } from "./crypto/node-crypto.ts";
+export { readCertificates } from "./disk/log/certificate-file.ts";
 export { createDataDirectory, type Durability, statePaths } from "./disk/log/data-directory.ts";
 export { readCipher } from "./disk/log/directory-keys.ts";
 export { type KillableFiles, killableFiles } from "./disk/log/killable-files.ts";

@@ -6,7 +6,7 @@ import { divergenceIn, type LogRecord, MachineAdapter, type Replayed, replayLog 
 import type { Machine, Module } from "@quorate/machine";
 import { StorageError } from "./base/storage-error.ts";
 import { sha256 } from "./crypto/node-crypto.ts";
-import { CertificateFile } from "./disk/log/certificate-file.ts";
+import { readCertificates } from "./disk/log/certificate-file.ts";
 import { statePaths } from "./disk/log/data-directory.ts";
 import { checkLevelFile } from "./disk/log/level-file.ts";
 import { readMeta } from "./disk/log/meta.ts";
@@ -69,7 +69,7 @@ export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> 
     const what = [`${directory} contains no usable data`, ...problems, "run the command on another member"];
     throw new StorageError(unusable[0]?.code ?? "configuration", what.join("; "));
   }
-  const last = (await readCertificates(options)).at(-1);
+  const last = (await readCertificates(nodeFiles, options)).at(-1);
   const epoch = last === undefined ? clusterOf(options).first : decodeEpochCertificate(last)!.next;
   return { ...best, epoch, isCurrent: best.incarnation === meta?.incarnation, problems };
 }
@@ -92,7 +92,7 @@ export async function replayStopped(
   });
   const [records, certificates] = [
     await readLog(path, incarnation, options, problems),
-    await readCertificates(options),
+    await readCertificates(nodeFiles, options),
   ];
   try {
     const hash = (bytes: Uint8Array): Uint8Array => sha256(concatBytes([genesisHash, bytes]));
@@ -131,12 +131,6 @@ async function readLog(
     for (const segment of [...segments, ...spares]) segment.retire();
   }
   return records;
-}
-
-async function readCertificates({ directory, genesisHash }: SurvivorOptions): Promise<readonly Uint8Array[]> {
-  const file = await CertificateFile.open(nodeFiles, directory, genesisHash);
-  file.close();
-  return file.found;
 }
 
 const noted =

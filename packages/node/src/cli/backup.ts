@@ -17,6 +17,7 @@ import {
   nodeFiles,
   openBackup,
   openStopped,
+  readCertificates,
   readCipher,
   type StoppedState,
   StorageError,
@@ -136,12 +137,18 @@ async function copyStopped(
       throw new StorageError(code, `${directory} contains no usable data; run the command on another member`);
     }
     const { machine, store } = await openStopped(best.path, cluster);
-    const backup = openBackup(machine.snapshot(), machine, genesis, encryptionKeys);
     try {
-      await write(Readable.from(backup.bytes), path, context);
+      const newest = (await readCertificates(nodeFiles, { directory, genesisHash: hash })).length;
+      const { epoch } = machine.membership;
+      if (epoch < newest)
+        throw new StorageError(
+          "configuration",
+          `the state in ${directory} is of epoch ${epoch}, and lacks commits before epoch ${newest}; run the command on another member, or run quorate recover plan, which also reads the block log`,
+        );
+      const backup = openBackup(machine.snapshot(), machine, genesis, encryptionKeys);
+      await write(Readable.from(backup.bytes), path, context).finally(() => backup.close());
       return encryptionKeys;
     } finally {
-      backup.close();
       await store.close();
     }
   } finally {

@@ -47,7 +47,7 @@ function waitOf(input: ExplainInput): (Wait & Partial<Pick<Finding, "severity">>
   return {
     kind: "epoch-behind",
     what: `${replica.name} fetches the state with which epoch ${epoch} begins: it has commit ${appliedIndex} of ${epochStart}${describeMissing(input)}`,
-    todo: "wait if it has links; otherwise start the other members, or check the network",
+    todo: "wait if it has links; otherwise start the other members, or check the network; if no other member has a state, stop this one and run quorate recover plan",
   };
 }
 

@@ -73,3 +73,13 @@ export class CertificateFile {
     this.#file.close();
   }
 }
+
+/** The epoch certificates in the data directory of a stopped replica. */
+export async function readCertificates(
+  files: Files,
+  { directory, genesisHash }: { readonly directory: string; readonly genesisHash: Uint8Array },
+): Promise<readonly Uint8Array[]> {
+  const file = await CertificateFile.open(files, directory, genesisHash);
+  file.close();
+  return file.found;
+}
