@@ -9,15 +9,19 @@ export interface Slowness {
 }
 
 export function slowFiles(files: Files, slowness: Slowness): Files {
+  const isSlow = (path: string): boolean => slowness.syncMs > 0 && path.startsWith(slowness.directory);
   const wrap = (path: string, file: OpenFile): OpenFile => ({
     size: file.size,
-    isSlow: true,
+    // The other files are synced as in production: in the replica's own thread if the write is small.
+    get isSlow() {
+      return isSlow(path);
+    },
     syncNow: () => file.syncNow(),
     write: (bytes, position) => file.write(bytes, position),
     writeLater: (bytes, position) => file.writeLater(bytes, position),
     read: (into, position) => file.read(into, position),
     async sync() {
-      if (slowness.syncMs > 0 && path.startsWith(slowness.directory)) await pause(slowness.syncMs);
+      if (isSlow(path)) await pause(slowness.syncMs);
       await file.sync();
     },
     close: () => file.close(),

@@ -1,9 +1,10 @@
-// The block log: all accepted blocks and what else the engine writes down, in order. Commands are acknowledged after their block is durable here. One sync
-// covers everything that was appended during the previous one.
+// The block log on the disk: all accepted blocks and the other records of the engine, in order, in a sequence of segment files. One
+// sync covers everything that was appended during the previous one.
 //
-// `sync` returns a sequence only when that record and all before it are durable: on the device, or in the operating
-// system with durability `os`. After a crash, the log is a prefix of the appended records that contains every durable
-// one. After a failed write or sync, the log accepts nothing more, because the content of the device is unknown.
+// The engine's safety rests on one promise (safety.md, rule 14). A sync reports a record as durable only when that record and all
+// before it are on the device, or in the operating system with durability `os`. After a crash, the log is a prefix of the appended
+// records that contains every durable one. Otherwise a member could forget a vote that another replica has counted. After a failed
+// write or sync, the log accepts nothing more, because the content of the device is unknown.
 //
 // After a failed sync, Linux keeps the pages in its cache, but marks them as clean. The next process reads them, and its sync
 // succeeds without writing them. So each opening writes all entries again that follow the last confirmed record.
@@ -71,7 +72,7 @@ export class SegmentLog {
   /** Segments with unsynced writes, oldest first. */
   readonly #dirty = new Set<Segment>();
   /** Whether the last entry is a record. No later entry confirms that it is durable. */
-  #unmarked = false;
+  #isUnconfirmed = false;
   /** Durations of syncs in this thread since the last decision: their number, and the shortest. */
   #syncs = 0;
   #syncMs = Number.POSITIVE_INFINITY;
@@ -187,7 +188,7 @@ export class SegmentLog {
       this.#pending = [];
       this.#fill();
       if (isSynced) this.#syncDirtyNow(startedAt);
-      this.#durable = this.#appended;
+      this.#becomeDurable(this.#appended);
       return true;
     } catch (cause) {
       this.#fail(cause);
@@ -230,7 +231,7 @@ export class SegmentLog {
 
   /** Reads the next records from the disk and checks them. Throws a `StorageError` if one is corrupt. */
   async scrub(budgetBytes: number): Promise<ScrubReport> {
-    if (this.#current === undefined && this.#failure === undefined && this.#closing === undefined) this.#mark();
+    if (this.#current === undefined && this.#failure === undefined && this.#closing === undefined) this.#confirm();
     const from = Math.max(this.#scrubbed + 1, (this.#segments[0]?.base ?? 0) + 1);
     const segment = this.#segments.find((candidate) => candidate.last >= from);
     const last = Math.min(segment?.last ?? 0, this.#durable);
@@ -280,14 +281,23 @@ export class SegmentLog {
         const upTo = this.#writing.at(-1)?.sequence ?? this.#durable;
         await this.#write();
         if (this.#options.durability === "fsync") await this.#syncDirty();
-        this.#durable = upTo;
+        this.#becomeDurable(upTo);
         batch.resolve(upTo);
       }
-      this.#mark();
+      this.#confirm();
       this.#current = undefined;
     } catch (cause) {
       this.#fail(cause);
     }
+  }
+
+  #becomeDurable(upTo: number): void {
+    const isSynced = this.#options.durability === "os" || this.#dirty.size === 0;
+    invariant(
+      isSynced && upTo === this.#active.last,
+      "rule 14: a record counts as durable before it is written and synced",
+    );
+    this.#durable = upTo;
   }
 
   async #write(): Promise<void> {
@@ -318,7 +328,7 @@ export class SegmentLog {
       count += 1;
     }
     if (staged > 0) this.#put(this.#staging.subarray(0, staged));
-    if (count > 0) this.#unmarked = true;
+    if (count > 0) this.#isUnconfirmed = true;
     this.#writing = count === this.#writing.length ? [] : this.#writing.slice(count);
   }
 
@@ -357,8 +367,8 @@ export class SegmentLog {
   }
 
   /** Confirms that the last record is durable, if no later entry does. */
-  #mark(): void {
-    if (this.#unmarked && this.#active.end + ENTRY_HEADER_BYTES * 2 <= this.#active.bytes)
+  #confirm(): void {
+    if (this.#isUnconfirmed && this.#active.end + ENTRY_HEADER_BYTES * 2 <= this.#active.bytes)
       this.#writeOwn("mark", NOTHING);
   }
 
@@ -385,7 +395,7 @@ export class SegmentLog {
     const entryBytes = Buffer.alloc(ENTRY_HEADER_BYTES + bytes.length);
     writeEntry(entryBytes, 0, segment.salt, entry);
     this.#put(entryBytes);
-    this.#unmarked = false;
+    this.#isUnconfirmed = false;
   }
 
   #put(bytes: Buffer): void {

@@ -91,7 +91,9 @@ class Killable implements KillableFiles {
 
   #wrap(file: OpenFile): OpenFile {
     return {
-      isSlow: file.isSlow,
+      get isSlow() {
+        return file.isSlow;
+      },
       syncNow: () => {
         if (this.#killed === undefined) file.syncNow();
       },

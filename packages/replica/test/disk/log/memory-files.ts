@@ -199,7 +199,6 @@ export class MemoryFiles implements Files {
         if (this.ignoreSyncs) return;
         this.#flush(content, promised);
       },
-      isSlow: true,
       syncNow: () => {
         usable();
         this.onStep();

@@ -2,14 +2,13 @@
 import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { LogRecord } from "../../../src/disk/log/index.ts";
+import type { LogRecord, SegmentLog } from "../../../src/disk/log/index.ts";
 import { MemoryFiles, type PowerLoss } from "./memory-files.ts";
 import { openLog, record, recordsOf } from "./open-log.ts";
 
 type Act =
   | { readonly kind: "append"; readonly lengths: readonly number[] }
-  | { readonly kind: "sync" }
-  | { readonly kind: "failed-sync" }
+  | { readonly kind: "sync" | "failed-sync"; readonly isNow: boolean }
   | { readonly kind: "reclaim"; readonly back: number }
   | { readonly kind: "close" }
   | { readonly kind: "kill" }
@@ -20,10 +19,10 @@ const act: fc.Arbitrary<Act> = fc.oneof(
     weight: 6,
     arbitrary: fc.record({ kind: fc.constant("append"), lengths: fc.array(fc.nat(900), { maxLength: 6 }) }),
   },
-  { weight: 4, arbitrary: fc.record({ kind: fc.constant("sync") }) },
+  { weight: 4, arbitrary: fc.record({ kind: fc.constant("sync"), isNow: fc.boolean() }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("reclaim"), back: fc.nat(30) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom("close", "kill") }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("failed-sync") }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("failed-sync"), isNow: fc.boolean() }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("power-loss"), seed: fc.integer() }) },
 );
 
@@ -38,7 +37,51 @@ function chance(seed: number): PowerLoss {
   return { sector: () => next() % 100 < bias, names: (count) => next() % (count + 1) };
 }
 
+/** A replica syncs a small write in its own thread, and any other write in the background. */
+const PATHS = [
+  { path: "in this thread", isNow: true },
+  { path: "in the background", isNow: false },
+];
+
+async function sync(log: SegmentLog, isNow: boolean): Promise<number> {
+  return isNow && log.syncNow() ? log.durable : await log.sync();
+}
+
+const NOTHING_SURVIVES: PowerLoss = { sector: () => false, names: () => 0 };
+
 describe("the block log", () => {
+  it.each(PATHS)("has a record after a power loss if it was synced $path", async ({ isNow }) => {
+    const files = new MemoryFiles();
+    const log = await openLog(files);
+    log.append([record(1)]);
+    expect(isNow ? log.syncNow() : (await log.sync()) === 1).toBe(true);
+    expect(await recordsOf(await openLog(files.afterPowerLoss(NOTHING_SURVIVES)))).toEqual([record(1)]);
+  });
+
+  it("reports no record as durable that was appended during a sync", async () => {
+    const files = new MemoryFiles();
+    const log = await openLog(files);
+    log.append([record(1)]);
+    const first = log.sync();
+    await Promise.resolve();
+    log.append([record(2)]);
+    expect([log.syncNow(), await first, log.durable]).toEqual([false, 1, 1]);
+    expect(await log.sync()).toBe(2);
+    expect(await recordsOf(await openLog(files.afterPowerLoss(NOTHING_SURVIVES)))).toEqual([record(1), record(2)]);
+  });
+
+  it.each(PATHS)("accepts nothing after a sync $path has failed", async ({ isNow }) => {
+    const files = new MemoryFiles();
+    const log = await openLog(files);
+    await log.checkSpace();
+    log.append([record(1)]);
+    files.failsNextSync = /01\.log$/;
+    await expect(sync(log, isNow)).rejects.toMatchObject({ code: "storage-failed" });
+    await expect(sync(log, isNow)).rejects.toMatchObject({ code: "storage-failed" });
+    expect(() => log.append([record(2)])).toThrow();
+    expect(log.durable).toBe(0);
+  });
+
   it("has every durable record and no gap after several crashes", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(act, { maxLength: 40 }), async (acts) => {
@@ -69,12 +112,12 @@ describe("the block log", () => {
               break;
             }
             case "sync":
-              durable = await log.sync();
+              durable = await sync(log, step.isNow);
               expect(durable).toBe(model.length);
               break;
             case "failed-sync":
               files.failsNextSync = /\.log$/;
-              await log.sync().catch(() => undefined);
+              await sync(log, step.isNow).catch(() => undefined);
               files.failsNextSync = undefined;
               await again(files.afterKill());
               break;
@@ -121,7 +164,7 @@ describe("the block log", () => {
     );
   });
 
-  it("keeps every durable record after a power loss at any write or sync", async () => {
+  it.each(PATHS)("keeps every durable record after a power loss at any write or sync $path", async ({ isNow }) => {
     const groups = [[30, 500], [10], [1200, 3, 3], [0], [2500], [700, 700, 700, 700], [5], [1]];
     let steps = 0;
     for (let cut = 0; cut <= steps; cut += scaled({ small: 7, all: 1 })) {
@@ -144,7 +187,7 @@ describe("the block log", () => {
         const records = lengths.map((length, index) => record(model.length + 1 + index, length));
         model.push(...records);
         log.append(records);
-        durable = await log.sync();
+        durable = await sync(log, isNow);
         if (durable === 7) log.forget(3);
       }
       await log.close();
@@ -156,7 +199,8 @@ describe("the block log", () => {
         expect(found).toEqual(model.slice((found[0]?.sequence ?? 1) - 1, last));
       }
     }
-    expect(steps).toBeGreaterThan(50);
+    // A sync in this thread writes no entry that confirms it.
+    expect(steps).toBeGreaterThan(isNow ? 40 : 50);
   });
 
   it("ends before the first torn record, at every byte of the last write", async () => {
@@ -219,20 +263,25 @@ describe("the block log", () => {
     expect(await recordsOf(await openLog(killed!))).toEqual([record(1, 10), other]);
   });
 
-  it("makes durable what it returns after a kill", async () => {
+  it.each([
+    { where: "one segment", lengths: [40, 700] },
+    { where: "two segments", lengths: [1500, 1500, 1500] },
+  ])("makes durable what it returns after a kill before the sync of $where", async ({ lengths }) => {
     const files = new MemoryFiles();
     const log = await openLog(files);
     await log.checkSpace();
-    log.append([record(1), record(2, 700)]);
-    let killed: MemoryFiles | undefined;
-    let step = 0;
-    files.onStep = () => {
-      if (step++ === 1) killed = files.afterKill();
-    };
+    const model = lengths.map((length, index) => record(index + 1, length));
+    log.append(model);
+    const kills: MemoryFiles[] = [];
+    files.onStep = () => void kills.push(files.afterKill());
     await log.sync();
-    expect(await recordsOf(await openLog(killed!))).toEqual([record(1), record(2, 700)]);
-    const crashed = killed!.afterPowerLoss({ sector: () => false, names: () => 0 });
-    expect(await recordsOf(await openLog(crashed))).toEqual([record(1), record(2, 700)]);
+    const counts: number[] = [];
+    for (const killed of kills) {
+      const found = await recordsOf(await openLog(killed));
+      counts.push(found.length);
+      expect(await recordsOf(await openLog(killed.afterPowerLoss(NOTHING_SURVIVES)))).toEqual(found);
+    }
+    expect(counts).toContain(model.length);
   });
 
   it("loses acknowledged records if syncs do nothing", async () => {

@@ -60,7 +60,6 @@ const POWER_LOST = "the power is lost";
 class VolatileFile implements OpenFile {
   readonly path: string;
   readonly size: number;
-  readonly isSlow = true;
   readonly #file: OpenFile;
   readonly #ignoresSyncs: () => boolean;
   readonly #opened: Set<VolatileFile>;
@@ -76,6 +75,10 @@ class VolatileFile implements OpenFile {
     this.#file = file;
     this.#ignoresSyncs = ignoresSyncs;
     this.#opened = opened;
+  }
+
+  get isSlow(): boolean | undefined {
+    return this.#file.isSlow;
   }
 
   write(bytes: Uint8Array, position: number): void {
