@@ -4,6 +4,7 @@ import {
   missedEvents,
   type Outcome,
   RUN_EVENTS,
+  randomForgeryScenario,
   randomMachineScenario,
   randomMemberScenario,
   randomOutageScenario,
@@ -125,6 +126,14 @@ export const outages: Campaign = {
   to: 3_000,
   size: 25,
   run: (from, to) => runSeeds(from, to, randomOutageScenario),
+  report: reportSeeds,
+};
+
+export const forgeries: Campaign = {
+  about: "Byzantine members forge authors and certificates, and send fuzzed frames",
+  to: 3_000,
+  size: 25,
+  run: (from, to) => runSeeds(from, to, randomForgeryScenario),
   report: reportSeeds,
 };
 

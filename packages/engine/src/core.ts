@@ -1,12 +1,21 @@
-// The protocol of one replica in one epoch, without I/O. The runtime passes inputs in and calls `iterate`. It then
-// collects the outputs: records for the log, own blocks for the other members, and commits for the state machine.
-import { type AuthorIndex, allocateBytes, type Committee, type Millis, type Round } from "@quorate/core";
+// The protocol of one replica in one epoch, without I/O. The runtime passes inputs in and calls `iterate`. It then collects the
+// outputs: records for the block log, own blocks for the other members, and commits for the state machine.
+//
+// Each member makes at most one block in each round. A block references a quorum of the round before, and lists the blocks of its own
+// round that its author already has. These references and lists are the only votes. Every replica derives the same commits from this
+// graph by itself, so the protocol has no leader and no message that announces a decision.
+//
+// To learn the protocol, read `dag/rules.ts`, `order/decider.ts`, `order/committer.ts`, `order/reads.ts` and `sync/recovery.ts`, in
+// this order. Their comments cite the rules of docs/safety.md by number.
+
+import { type AuthorIndex, allocateBytes, type Committee, invariant, type Millis, type Round } from "@quorate/core";
 import { Block, headerBytesMax, NO_DIGEST, STAMP_MAX, withSignatures, writeHeader } from "./dag/block.ts";
 import { BlockManager } from "./dag/block-manager.ts";
 import { nextTogether, recordOf } from "./dag/block-record.ts";
 import { CertificateForm } from "./dag/certificate.ts";
 import { Dag } from "./dag/dag.ts";
 import { addMember, hasMember, makeMask } from "./dag/mask.ts";
+import { continuesChain, hasParentQuorum, repeatsVotes } from "./dag/rules.ts";
 import type { EngineOptions, Rules } from "./options.ts";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
 import { Committer } from "./order/committer.ts";
@@ -32,7 +41,7 @@ export class EpochCore {
   readonly #submissions: PayloadSource;
   readonly #headerBytes: number;
   readonly #isCertified: boolean;
-  /** Blocks to append to the log, in order. */
+  /** Blocks to append to the block log, in order. */
   readonly #records: Block[] = [];
   readonly #commits: EngineCommit[] = [];
   /** Own blocks that became durable. */
@@ -81,7 +90,7 @@ export class EpochCore {
     this.#commits.splice(0, count);
   }
 
-  /** Gives the new blocks to `append`, which returns the position in the log. */
+  /** Gives the new blocks to `append`, which returns the position in the block log. */
   writeRecords(append: (round: Round, bytes: Uint8Array) => number): void {
     const records = this.#records;
     if (this.#isCertified)
@@ -115,7 +124,12 @@ export class EpochCore {
     this.#isCheckpointWanted = true;
   }
 
-  /** Reports that own blocks up to this round are durable. Only then may they count as votes and be sent. */
+  /**
+   * Reports that own blocks up to this round are durable. Only then do they count as votes and leave the replica (safety.md, rule 15).
+   *
+   * If a block counted earlier, a crash could make this member forget it, and make another block with other votes in the same round.
+   * The blocks that it references were appended before it, so they are durable too.
+   */
   durable(upTo: Round): void {
     for (const block of this.own.synced(upTo)) {
       this.#outgoing.push(block);
@@ -146,7 +160,7 @@ export class EpochCore {
         isTicking,
         isNeeded: this.#areRoundsWanted || own.needsRounds || this.#hasUnordered(),
       });
-      if (round === 0 || !this.#holdsVotes(round)) return;
+      if (round === 0 || !this.#canRepeatVotes(round)) return;
       this.#makeBlock(round, time, aheadMs, isTicking);
     }
   }
@@ -226,10 +240,12 @@ export class EpochCore {
   }
 
   /**
-   * Whether the DAG has all blocks that the newest own block votes for. The next block must reference them, because
-   * other members may have counted these votes. After a restore, the replica may have to fetch them again.
+   * Whether a block of this round could reference all blocks that the newest own block has voted for (safety.md, rule 5).
+   *
+   * Other replicas may have counted these votes, and have committed a slot with them. A block without the references would be
+   * a blame for the same slot. The blocks are usually here, but a snapshot empties the DAG, and the member must then fetch them again.
    */
-  #holdsVotes(round: Round): boolean {
+  #canRepeatVotes(round: Round): boolean {
     const { newest } = this.own;
     if (newest === undefined || newest.round !== round - 1 || newest.round <= this.committer.horizon) return true;
     return this.committee.members.every(
@@ -295,7 +311,7 @@ export class EpochCore {
     const payload = own.takesCommands(committer.horizon) ? this.#submissions.take() : undefined;
     const buffer = payload?.buffer ?? allocateBytes(this.#headerBytes);
     const end = payload?.start ?? buffer.length;
-    // A long run of empty rounds also needs a tick. Without a commit, `log.point` would fall behind without limit.
+    // A long run of empty rounds also needs a tick. Without a commit, `committer.point` would fall behind without limit.
     const tick =
       isTicking || this.#isCheckpointWanted || committer.undecidedRound - committer.point.round > rules.gcDepth / 4;
     const start = writeHeader(
@@ -323,8 +339,18 @@ export class EpochCore {
     const block = new Block(this.#isCertified ? withSignatures(content, NO_SIGNATURES) : content, members);
     block.tickets = payload?.tickets;
     this.#isCheckpointWanted = false;
+    this.#assertRules(block);
     own.made(block);
     this.#records.push(block);
+  }
+
+  /** Stops the replica before it writes a block that breaks a rule of the graph. In crash mode no signer would refuse that block. */
+  #assertRules(block: Block): void {
+    const { newest, round } = this.own;
+    invariant(hasParentQuorum(block, this.committee), "rule 2: an own block lacks a quorum of parents");
+    invariant(continuesChain(round, block), "rule 4: an own block does not continue the chain");
+    if (newest?.round === block.round - 1)
+      invariant(repeatsVotes(newest, block), "rule 5: an own block does not repeat the votes of the block before");
   }
 
   /**

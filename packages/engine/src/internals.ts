@@ -90,6 +90,7 @@ export { Committer } from "./order/committer.ts";
 export { Decider } from "./order/decider.ts";
 export { graphOf, type SlotState } from "./order/graph.ts";
 export { OwnBlocks } from "./propose/own-blocks.ts";
+export * from "./record-kinds.ts";
 export { EngineRuntime } from "./runtime.ts";
 export { EpochSupervisor } from "./supervisor.ts";
 export { Answers } from "./sync/answers.ts";

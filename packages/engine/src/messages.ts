@@ -53,7 +53,7 @@ export type Message =
       readonly digest: Digest;
     }
   /**
-   * Requests the blocks above these rounds, by author. `position` continues an answer from the log; it is 0 at first.
+   * Requests the blocks above these rounds, by author. `position` continues an answer from the block log; it is 0 at first.
    * The answer has up to `parts` times `Tuning.bulkBytesMax` bytes.
    */
   | { readonly kind: typeof WANT; readonly rounds: readonly Round[]; readonly position: number; readonly parts: number }
@@ -188,7 +188,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
   }
 }
 
-/** A commit point as a record of the log and in the claim of a snapshot. */
+/** A commit point as a record of the block log and in the claim of a snapshot. */
 export function writePoint(writer: Writer, point: CommitPoint): void {
   writer.varint(point.index);
   writeRef(writer, point);

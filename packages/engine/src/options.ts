@@ -1,5 +1,14 @@
 // The rules that all members of an epoch share, and the settings of each replica.
-import type { AuthorIndex, CommitIndex, Committee, Digest, Level, Millis, Round } from "@quorate/core";
+import {
+  type AuthorIndex,
+  type CommitIndex,
+  type Committee,
+  DEFAULT_LIMITS,
+  type Digest,
+  type Level,
+  type Millis,
+  type Round,
+} from "@quorate/core";
 
 /** Rules of the log. All members of an epoch must use the same values. */
 export interface Rules {
@@ -19,13 +28,14 @@ export interface Rules {
   readonly epochRounds: Round;
 }
 
+/** The rules of a cluster whose genesis has the default limits. The simulator uses the same ones. */
 export const DEFAULT_RULES: Rules = {
-  gcDepth: 512,
-  weakDepth: 256,
-  payloadBytesMax: 256 * 1024,
+  gcDepth: DEFAULT_LIMITS.gcDepth,
+  weakDepth: DEFAULT_LIMITS.weakDepth,
+  payloadBytesMax: DEFAULT_LIMITS.payloadBytesMax,
   slotDrop: 8,
   slotRegain: 128,
-  checkpointCommits: 1024,
+  checkpointCommits: DEFAULT_LIMITS.checkpointCommits,
   epochRounds: 2 ** 30,
 };
 
@@ -36,7 +46,7 @@ export interface Tuning {
    * small, so that a slow machine commits the commands before their clients time out.
    */
   readonly waitingBytesMax: number;
-  /** Bytes of blocks that stay in memory. Older ones are read from the log when a member asks for them. */
+  /** Bytes of blocks that stay in memory. Older ones are read from the block log when a member asks for them. */
   readonly blockBytesMax: number;
   /** Interval of keep-alives on idle links. */
   readonly keepAliveMs: Millis;
@@ -54,7 +64,7 @@ export interface Tuning {
   readonly snapshotBytesPerSecond: number;
   /** The replica takes no part in an epoch with a lower Byzantine bound, and takes no state or commit under its rule. */
   readonly byzantineMin: number;
-  /** Bytes by which the log may grow while a replica takes a snapshot, besides the bytes that were scanned and sent for it. */
+  /** Bytes by which the block log may grow while a replica takes a snapshot, besides the bytes that were scanned and sent for it. */
   readonly retainedBytesMax: number;
   /** Memory for the recent commits while a learner or a late member has a link. */
   readonly followedBytesMax: number;

@@ -1,4 +1,4 @@
-// The ports of the runtime: a log, links, an event loop with clocks, and a state machine.
+// The ports of the runtime: a block log, links, an event loop with clocks, and a state machine.
 //
 // Production, the simulator and tests implement these interfaces; the runtime is the same in all of them. No port may call
 // the runtime back from inside one of these methods, except where the method says so.
@@ -34,7 +34,7 @@ export interface Loop {
   yieldProcessor?(): void;
 }
 
-/** One record of the log. */
+/** One record of the block log. */
 export interface LogRecord {
   /** Positions increase with each record. They need not be consecutive. */
   readonly position: number;
@@ -44,11 +44,11 @@ export interface LogRecord {
 }
 
 /**
- * An append-only log of records. It reports no errors to the runtime. If the disk fails, the owner stops the replica,
- * and the log calls no further callback.
+ * The block log: an append-only sequence of records. It reports no errors to the runtime. If the disk fails, the owner stops the replica,
+ * and the block log calls no further callback.
  */
 export interface BlockLog {
-  /** Appends a record and returns its position. The bytes do not change afterwards; the log may keep them. */
+  /** Appends a record and returns its position. The bytes do not change afterwards; the block log may keep them. */
   append(round: Round, bytes: Uint8Array): number;
   /**
    * Makes all records appended so far durable, then calls `done`. `done` may run before `sync` returns. A runtime calls
@@ -59,7 +59,7 @@ export interface BlockLog {
   find(above: Round): number | undefined;
   /** Reads records in order from a position: at least one if there is one, then up to `bytesMax`. */
   read(position: number, bytesMax: number, done: (records: readonly LogRecord[]) => void): void;
-  /** Allows the log to delete the records of this round and below. */
+  /** Allows the block log to delete the records of this round and below. */
   forget(round: Round): void;
 }
 

@@ -15,5 +15,7 @@ export const BLOCKS_RECORD = 35;
 export const PROOF_RECORD = 36;
 /** The commit point of a snapshot (`transfer/target-record.ts`). */
 export const TARGET_RECORD = 37;
+/** The member has begun to run an epoch after the first one (`runtime.ts`). */
+export const STARTED_RECORD = 38;
 /** The members whose state differs from the own one (`order/divergence.ts`). */
 export const DIVERGENCE_RECORD = 40;

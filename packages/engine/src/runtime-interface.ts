@@ -30,18 +30,18 @@ export interface Unfinished<T extends Ticket> {
 
 /** How a replica starts. */
 export interface Start<T extends Ticket = Ticket> {
-  /** All records of the log in order, also when it is empty. */
-  readonly records: Iterable<LogRecord>;
+  /** All records of the block log in order, also when it is empty. */
+  readonly records: readonly LogRecord[];
   /**
-   * True if the disk was lost or replaced, so the log may lack own blocks. The replica then begins with a recovery.
+   * True if the disk was lost or replaced, so the block log may lack own blocks. The replica then begins with a recovery.
    * False for a member that never ran before.
    */
   readonly lostDisk: boolean;
-  /** The position of a snapshot that has replaced the state since the log was written. */
+  /** The position of a snapshot that has replaced the state since the block log was written. */
   readonly restored?: CommitPoint | undefined;
   /** What the runtime of the epoch before has left. Clients then wait for the other members instead of being refused. */
   readonly unfinished?: Unfinished<T> | undefined;
-  /** Called when the log is read, and the runtime takes frames. */
+  /** Called when the block log is read, and the runtime takes frames. */
   begun?(): void;
 }
 
@@ -53,9 +53,9 @@ export interface RuntimeStatus {
   readonly divergence: Divergence | undefined;
   /** Round of the newest own block. */
   readonly round: Round;
-  /** An own block waits for a sync of the log. */
+  /** An own block waits for a sync of the block log. */
   readonly isWriting: boolean;
-  /** Round of the first slot that the commit log has not passed. */
+  /** Round of the first slot that the committer has not passed. */
   readonly undecidedRound: Round;
   /** Rounds that honest members have and this one lacks. Commands wait until it has them. */
   readonly roundsBehind: Round;
@@ -92,17 +92,17 @@ export interface Runtime<T extends Ticket = Ticket> {
   readonly aheadMs: Millis;
   readonly commands: CommandWriter<T>;
   readonly counters: Readonly<Counters>;
-  /** The position of the state; undefined while a commit is partly applied, or the state is ahead of the log. */
+  /** The position of the state; undefined while a commit is partly applied, or the state is ahead of the committer. */
   readonly statePoint: CommitPoint | undefined;
   /** The state may differ from that of the other members. */
   readonly isDoubtful: boolean;
   /** An honest member has deleted blocks that this replica needs. */
   readonly needsState: boolean;
-  /** A snapshot helps only if it includes this commit. After a restart, the state may be ahead of the commit log. */
+  /** A snapshot helps only if it includes this commit. After a restart, the state may be ahead of the committer. */
   readonly stateIndexMin: CommitIndex;
 
   /**
-   * Starts with the records of the log. Links may come up at any time; frames that arrive before the start are dropped.
+   * Starts with the records of the block log. Links may come up at any time; frames that arrive before the start are dropped.
    */
   start(start: Start<T>): void;
   /** Stops permanently, and fails all waiting tickets and reads. */
@@ -129,7 +129,7 @@ export interface Runtime<T extends Ticket = Ticket> {
   setCopying(isCopying: boolean): void;
   /** A snapshot of this commit has replaced the state. `keepers` keep the blocks since then for `keptMs`. */
   restored(point: CommitPoint, keepers: readonly AuthorIndex[], keptMs: Millis): void;
-  /** Reports that the state is durable up to this commit. The log may then delete older records. */
+  /** Reports that the state is durable up to this commit. The block log may then delete older records. */
   stateDurable(index: CommitIndex): void;
   status(): RuntimeStatus;
   /** The rounds in memory, starting at `from`. For displays. */

@@ -2,7 +2,15 @@
 //
 // In one iteration, the core processes all input, and the runtime appends the new records and syncs them once. It then sends
 // the own blocks that are durable, applies commits, and runs the timers that are due.
-import { type AuthorIndex, type CommitIndex, ConfigurationError, type Millis, type Round } from "@quorate/core";
+
+import {
+  type AuthorIndex,
+  type CommitIndex,
+  ConfigurationError,
+  invariant,
+  type Millis,
+  type Round,
+} from "@quorate/core";
 import { Certifier } from "./byzantine/certifier.ts";
 import { PayloadRateLimit } from "./byzantine/payload-rate-limit.ts";
 import { Signatures } from "./byzantine/signatures.ts";
@@ -35,13 +43,14 @@ import { type GraphRound, graphOf } from "./order/graph.ts";
 import { Reads } from "./order/reads.ts";
 import type { CommandWriter, Commit, Counters, LogRecord, Ports, Progress, Read, Ticket } from "./ports.ts";
 import { type OwnCommands, Submissions } from "./propose/submissions.ts";
-import { DIVERGENCE_RECORD, RECOVERY_RECORD, SIGNED_RECORD } from "./record-kinds.ts";
+import { DIVERGENCE_RECORD, RECOVERY_RECORD, SIGNED_RECORD, STARTED_RECORD } from "./record-kinds.ts";
 import type { Availability, Runtime, RuntimeStatus, Start, Unfinished } from "./runtime-interface.ts";
 import { Answers } from "./sync/answers.ts";
 import { Budgets } from "./sync/budgets.ts";
 import { CatchUp, replayMs } from "./sync/catch-up.ts";
 import { Fetcher } from "./sync/fetcher.ts";
 import { Recovery } from "./sync/recovery.ts";
+import { SyncedBlockLog } from "./synced-block-log.ts";
 import { ClusterClock } from "./time/cluster-clock.ts";
 import { RoundTrips } from "./time/round-trips.ts";
 
@@ -53,13 +62,13 @@ export const HANDOVER_PATIENCE_MS = 5000;
 const DEADLINE_STAGGER_MS = 5;
 /** The least log time between two checkpoints that blocks request. */
 const CHECKPOINT_MS_MIN = 100;
-/** A restart reads the log from a checkpoint on. After this many bytes of blocks, a member asks for the next one. */
+/** A restart reads the block log from a checkpoint on. After this many bytes of blocks, a member asks for the next one. */
 const CHECKPOINT_BYTES_MAX = 64 * 1024 * 1024;
 /** An iteration applies commits for at most this time. Then the loop can read its sockets. */
 const APPLY_MS_MAX = 20;
 /** If more commits wait, an iteration applies all of them: waiting commits use memory. */
 const WAITING_COMMITS_MAX = 256;
-/** Records between two iterations of the core while the log is read at the start. */
+/** Records between two iterations of the core while the block log is read at the start. */
 const START_BATCH = 256;
 
 export function newCounters(): Counters {
@@ -79,6 +88,7 @@ export function createRuntime<T extends Ticket>(options: EngineOptions, ports: P
 export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #options: EngineOptions;
   readonly #ports: Ports<T>;
+  readonly #blockLog: SyncedBlockLog;
   readonly #core: EpochCore;
   readonly #submissions: Submissions<T>;
   readonly #clock: ClusterClock;
@@ -129,7 +139,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#options = options;
     this.#ports = ports;
     this.#submissions = new Submissions<T>(committee.members.length, rules, tuning, () => this.#schedule());
-    const { links, blockLog, machine, trace = () => undefined } = ports;
+    const { links, machine, trace = () => undefined } = ports;
+    const blockLog = (this.#blockLog = new SyncedBlockLog(ports.blockLog));
     this.#core = new EpochCore(options, this.#submissions, trace, ports.accepted);
     this.counters = ports.counters ?? newCounters();
     this.#appliedPoint = this.#core.committer.point;
@@ -147,7 +158,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#checkpoints = checkpoints;
     const readDone = () => this.#schedule();
     this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, checkpoints, readDone }, send);
-    this.#comparison = new Comparison(core, ports, () => this.#progress === "working");
+    this.#comparison = new Comparison(core, { blockLog, machine }, () => this.#progress === "working");
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto, this.counters);
     const payloads = (this.#payloads = new PayloadRateLimit(committee, self, tuning, machine));
@@ -191,11 +202,15 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   start(start: Start<T>): void {
+    this.#blockLog.found(start.records);
     if (start.lostDisk) this.#recovery.begin();
+    // An idle epoch has no other record. Without one, a restart could not notice that its state is a copy from an earlier epoch.
+    else if (start.records.length === 0 && this.#options.origin !== undefined)
+      this.#append(1, Uint8Array.of(STARTED_RECORD));
     if (start.unfinished !== undefined) this.#takeOver(start.unfinished);
-    // A process that was killed may have written records that only the page cache holds. Own blocks among them must not count
-    // before they are durable.
-    this.#ports.blockLog.sync(() => {
+    // Rules 15 and 16 of safety.md also cover the records of an earlier process. If that process was killed, only the page cache may
+    // hold its last blocks and signatures. So the runtime reads them after a sync.
+    this.#blockLog.sync(() => {
       if (!this.#isStopped) this.#begin(start);
     });
   }
@@ -393,8 +408,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     begun?.();
   }
 
-  /** Reads the log, and makes its commits again. */
-  #load(records: Iterable<LogRecord>): void {
+  /** Reads the block log, and makes its commits again. */
+  #load(records: readonly LogRecord[]): void {
     const { committee, rules, self } = this.#options;
     const core = this.#core;
     let blocks: Block[] = [];
@@ -403,7 +418,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       const found = blocksIn(bytes).filter((each) => isBlock(each, committee.epoch, committee.members.length));
       if (bytes[0] === RECOVERY_RECORD) this.#recovery.found(bytes);
       else if (bytes[0] === DIVERGENCE_RECORD) this.#comparison.found(bytes);
-      else if (bytes[0] === SIGNED_RECORD) this.#signer?.found(bytes);
+      else if (bytes[0] === SIGNED_RECORD) this.#signer?.found(bytes, position);
       else if (found.length > 0)
         for (const each of found) {
           const block = new Block(each, committee.members.length);
@@ -417,7 +432,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         if (checkpoint !== undefined) core.own.found(checkpoint.ownRound);
         if (checkpoint === undefined || checkpoint.point.index > this.#ports.machine.index) continue;
         base = checkpoint;
-        this.#checkpoints.found(checkpoint);
+        this.#checkpoints.found(checkpoint, position);
         const horizon = checkpoint.point.round - rules.gcDepth;
         blocks = blocks.filter(({ round }) => round > horizon);
       }
@@ -438,7 +453,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   /**
    * Makes the commits of the loaded blocks again. The state may already include them. If the state must be flushed first, later
-   * iterations apply the rest: after a snapshot, the log can be far ahead of the state.
+   * iterations apply the rest: after a snapshot, the block log can be far ahead of the state.
    */
   #catchUpWithLog(): void {
     this.#core.iterate(this.#now, undefined);
@@ -479,7 +494,6 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     }
     // If a digest has just turned out to differ, the replica must refuse reads before it answers any.
     if (this.#comparison.hasNews) this.#checkAvailability(time);
-    // The next epoch may have acknowledged writes already, so a sealed state answers no read.
     const isReadable = this.#progress !== "working" && this.isOpenToReads;
     this.#reads.run(loop, isReadable ? this.#ports.machine.index : undefined);
     if (this.#reads.isWaiting && isReadable) this.#schedule();
@@ -490,6 +504,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#setTimer(time);
   }
 
+  /**
+   * Whether the state may answer reads (safety.md, rule 22). A barrier asks only the members of this epoch. After its last commit, the
+   * next epoch may have acknowledged writes of which those members know nothing.
+   */
   get isOpenToReads(): boolean {
     return this.#ports.machine.isSealed !== true;
   }
@@ -499,26 +517,29 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#recovery.appended();
   }
 
-  readonly #append = (round: Round, bytes: Uint8Array): number => this.#ports.blockLog.append(round, bytes);
+  readonly #append = (round: Round, bytes: Uint8Array): number => this.#blockLog.append(round, bytes);
 
-  /** Starts a sync if a record needs one. Returns whether the sync has already completed. */
+  /**
+   * Starts a sync if a record needs one. Returns whether the sync has already completed.
+   *
+   * A sync covers only the records that were appended before it began. So the blocks and signatures that it releases are chosen
+   * here, and those that are made meanwhile wait for the next sync (safety.md, rules 15 and 16).
+   */
   #sync(): boolean {
     const core = this.#core;
     const isWriting = core.own.isWriting || this.#comparison.isWriting || this.#signer?.isWriting(this.#now) === true;
     if (this.#isSyncing || !isWriting) return false;
     this.#comparison.isWriting = false;
-    const { loop, blockLog } = this.#ports;
+    const { loop } = this.#ports;
     const upTo = core.own.round;
-    const keepCheckpoints = this.#checkpoints.syncing();
     const sendSignatures = this.#signer?.release();
     const startedAt = loop.now();
     this.#isSyncing = true;
     this.counters.syncs += 1;
-    blockLog.sync(() => {
+    this.#blockLog.sync(() => {
       this.#isSyncing = false;
       core.pacemaker.measuredSync(loop.now() - startedAt);
       if (this.#isStopped) return;
-      keepCheckpoints();
       core.durable(upTo);
       this.#certifier?.certify(this.#now);
       sendSignatures?.();
@@ -530,8 +551,11 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #sendOwnBlocks(): void {
     const outgoing = this.#core.takeOutgoing();
     this.counters.ownBlocks += outgoing.length;
-    if (this.#certifier !== undefined) this.#certifier.run(this.#now);
-    else for (const { bytes } of outgoing) this.#broadcast(bytes!);
+    for (const { bytes, position } of outgoing) {
+      invariant(this.#blockLog.isDurable(position), "rule 15: an own block counts before it is durable");
+      if (this.#certifier === undefined) this.#broadcast(bytes!);
+    }
+    this.#certifier?.run(this.#now);
   }
 
   #broadcast(frame: Uint8Array): void {
@@ -559,6 +583,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         applied += 1;
         continue;
       }
+      invariant(commit.index <= machine.index + 1, "rule 9: a commit is missing between the state and the graph");
       const isResumed = this.#progress === "working";
       // After a restart, the state may already include this commit.
       do this.#progress = commit.index > machine.index ? machine.apply(commit as Commit<T>) : "done";
@@ -574,6 +599,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (commits.length > 0 && this.#progress !== "waiting") this.#schedule();
   }
 
+  /**
+   * Whether the commit follows the last one of the epoch (safety.md, rule 22). The graph goes on for some rounds, but the next epoch
+   * gives the same indexes to other commits. So the runtime discards these commits, and their commands move to the next epoch.
+   */
   isBeyondEpoch({ index }: EngineCommit): boolean {
     const { machine } = this.#ports;
     return machine.isSealed === true && index > machine.index;
@@ -583,7 +612,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#appliedPoint = commit.point;
     this.counters.commits += 1;
     const { origin, rules } = this.#options;
-    // Each epoch counts its own bytes. Without its first checkpoint, the log would keep the blocks of many short epochs.
+    // Each epoch counts its own bytes. Without its first checkpoint, the block log would keep the blocks of many short epochs.
     let isCheckpoint = commit.index % rules.checkpointCommits === 0 || commit.index - 1 === origin?.index;
     for (const block of commit.blocks) {
       this.counters.commands += block.commands;
@@ -598,10 +627,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     else if (this.#checkpointBytes > CHECKPOINT_BYTES_MAX) this.#core.wantCheckpoint();
   }
 
+  /**
+   * Appends a checkpoint (safety.md, rule 17). Once it is durable, the block log deletes the records below its horizon. A restart
+   * still needs some of those: that a recovery has begun, the last signature for each author, and a divergence. So their copies are
+   * appended first, and are durable no later than the checkpoint.
+   */
   #writeCheckpoint(point: CommitPoint): void {
     this.#checkpointTime = point.time;
     this.#checkpointBytes = 0;
-    // After a durable checkpoint, the log deletes older records. So append their copies before the checkpoint.
     const horizon = Math.max(0, point.round - this.#options.rules.gcDepth);
     this.#recovery.keep(horizon);
     this.#signer?.keep(horizon);
@@ -668,7 +701,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         this.#clock.measured(from, wall, now, trip, this.#ports.loop.wall());
         this.#clock.counted(from, message.count, now);
         this.#clock.reported(from, message.majority, now);
-        // The replica makes no block before it has the heads of a quorum, so it detects a truncated log in time. In
+        // The replica makes no block before it has the heads of a quorum, so it detects a truncated block log in time. In
         // Byzantine mode a report proves nothing; only the block does. There, no member signs a second block of a
         // round.
         if (this.#certifier === undefined) core.own.reported(rounds[core.self]!);
@@ -682,21 +715,20 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         break;
       case SYNC_DONE:
         if (this.#catchUp.isSource(from)) this.#catchUp.ended(from, message.outcome, message.position, now);
+        else this.#catchUp.endedLate(from, message.outcome, message.position);
         break;
       case FETCH:
         this.#answers.fetch(from, message.blocks);
         break;
       case FRONTIER_REQUEST:
-        if (!this.#recovery.isActive)
-          this.#send(from, { kind: FRONTIER, id: message.id, round: core.own.durableRound });
+        this.#answerBarrier(from, message.id);
         break;
       case FRONTIER:
         this.#reads.answered(from, message.id, message.round);
         break;
       case RECOVERY_REQUEST:
         this.#recovery.requested(from, message.needsRounds, now);
-        if (!this.#recovery.isActive)
-          this.#send(from, { kind: RECOVERY, round: core.own.durableRound, rounds: this.#heads() });
+        this.#answerRecovery(from);
         break;
       case RECOVERY:
         this.#catchUp.reported(from, message.rounds);
@@ -709,6 +741,27 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         this.#certifier?.refused(from, message.round, now);
         break;
     }
+  }
+
+  /**
+   * Answers a read barrier with the round of the newest durable own block (safety.md, rule 20).
+   *
+   * The reader relies on a block that is at least as new as each vote of this member that a replica has counted. Only durable blocks
+   * count. In Byzantine mode another member may have the certificate of such a block first, so a proposal is named too. A member
+   * that recovers does not know its last block, and would name an older one. So it gives no answer.
+   */
+  #answerBarrier(to: AuthorIndex, id: number): void {
+    if (this.#recovery.isActive) return;
+    this.#send(to, { kind: FRONTIER, id, round: this.#core.own.durableRound });
+  }
+
+  /**
+   * Answers a member that has lost its disk (safety.md, rules 18 and 19). That member derives from the answers which rounds it cannot
+   * have used. A member that recovers itself would name too low a round, so it gives no answer.
+   */
+  #answerRecovery(to: AuthorIndex): void {
+    if (this.#recovery.isActive) return;
+    this.#send(to, { kind: RECOVERY, round: this.#core.own.durableRound, rounds: this.#heads() });
   }
 
   #checkAvailability(time: Millis | undefined): void {
@@ -787,6 +840,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   #send(to: AuthorIndex, message: Message): void {
+    if (message.kind === FRONTIER || message.kind === RECOVERY)
+      invariant(this.#recovery.isEndedOnDisk, "rules 18 and 20: a member that lost its disk names its last block");
     this.counters.frames += 1;
     // The end of an answer must not overtake its blocks.
     this.#ports.links.send(to, message.kind === SYNC_DONE ? "bulk" : "blocks", encodeMessage(message));

@@ -34,7 +34,7 @@ export interface SupervisorOptions {
   /** The hash of the genesis, in hex. */
   readonly cluster: string;
   readonly first: Epoch;
-  /** The id of the block log: empty for the first log of a member of the genesis, and random for each other log. */
+  /** The id of the block log: empty for the first block log of a member of the genesis, and random for each other block log. */
   readonly directory: string;
   readonly rules: Rules;
   readonly tuning: Tuning;
@@ -63,7 +63,7 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   /**
    * Begins to make the state durable now. The owner calls `stateDurable` afterwards.
    *
-   * Before this flush and any other one, the owner must sync the log. The engine syncs only for its own blocks, so the votes that
+   * Before this flush and any other one, the owner must sync the block log. The engine syncs only for its own blocks, so the votes that
    * have decided the last commits may be in memory. Without them, a restart cannot derive the commit point of the state, and cannot
    * supply that state to a member that is behind.
    */
@@ -84,7 +84,7 @@ export type Forwarded =
 
 export interface SupervisorPorts<T extends Ticket = Ticket> {
   readonly loop: Loop;
-  /** One log for all epochs. The round of a record is `epoch * 2 ** 31 + round`. */
+  /** One block log for all epochs. The round of a record is `epoch * 2 ** 31 + round`. */
   readonly blockLog: BlockLog;
   /** By member number. */
   readonly links: Links;
@@ -102,7 +102,7 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
 }
 
 export interface SupervisorStart {
-  /** All records of the log, in order. */
+  /** All records of the block log, in order. */
   readonly records: Iterable<LogRecord>;
   /** All arguments of `keepEnd`, in order. */
   readonly certificates: readonly Uint8Array[];
@@ -183,7 +183,7 @@ export interface Supervisor<T extends Ticket = Ticket>
   /** What a peer has reported about its copy of a state in the last seconds. Nothing proves the figures. */
   transferOf(peer: MemberNumber): TransferStatus | undefined;
   /**
-   * The state must be durable. It may be older than the log, or empty; the replica then takes a snapshot if it has to. Links may come
+   * The state must be durable. It may be older than the block log, or empty; the replica then takes a snapshot if it has to. Links may come
    * up at any time afterwards.
    */
   start(start: SupervisorStart): void;

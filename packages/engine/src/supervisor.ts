@@ -1,26 +1,37 @@
-// Runs one epoch after the other. The machine, the log and the links outlive the runtime of an epoch.
+// Runs one epoch after the other. The state machine, the block log and the links outlive the runtime of an epoch.
 //
-//   following ──► running ──► sealed ──► signed ──► End ──► following, or leaving ──► retired, or following as a spare or observer
+// The supervisor is always in one phase. Each transition is a method whose name begins with `#become`.
 //
-// - following: a learner, an observer, or a member whose durable state lacks the last commit of the epoch before.
-// - sealed: the state includes the last commit of the epoch. The runtime still votes and answers, but applies nothing.
-// - signed: that state is durable, and the member has signed the end.
-// - End: a quorum has signed. Only this certificate stops a runtime, in any of its states.
+//                         ┌───────────── the certificate of the epoch ─────────────┐
+//                         ▼                                                        │
+//   new ── start ──► following ── has the first state ──► starting ── durable ──► running
+//                         ├── the epoch is weaker than the minimum ──► refusing
+//                         └── the epoch has removed this replica ────► removed
 //
-// docs/protocol.md, "Epochs", gives the reasons.
-import type {
-  CommitIndex,
-  Committee,
-  Epoch,
-  EpochMember,
-  LevelSupport,
-  MemberNumber,
-  Millis,
-  Observer,
-  Proof,
-  Round,
+// An epoch certificate leads from each phase back to `following`, and `stop` leads from each phase to `stopped`.
+//
+// The end of an epoch is no phase, because it is a property of the state. A state is *sealed* if it includes the last commit of
+// the epoch. The runtime then still votes and answers, because other members may need its blocks to reach that commit, but it
+// applies no commit and answers no read. The member signs the sealed state as soon as that state is durable, even directly after
+// a restart. Only the signatures of a quorum stop the runtime.
+//
+// Rules 22 to 26 of docs/safety.md give the reasons.
+
+import {
+  type CommitIndex,
+  type Committee,
+  type Epoch,
+  type EpochMember,
+  invariant,
+  type LevelSupport,
+  type MemberNumber,
+  type Millis,
+  type Observer,
+  type Proof,
+  type Round,
 } from "@quorate/core";
 import { Attester, statementOf } from "./epochs/attestations.ts";
+import { DurableState } from "./epochs/durable-state.ts";
 import { EpochChain, stakeOf } from "./epochs/epoch-chain.ts";
 import {
   blockLogOf,
@@ -42,7 +53,9 @@ import { type EpochPoint, History, pointOf } from "./epochs/history.ts";
 import { FIRST_POSITION, Link, Peers } from "./epochs/peers.ts";
 import { Prover } from "./epochs/prover.ts";
 import { Reports, type ReportTicket } from "./epochs/reports.ts";
+import { SharedTimer } from "./epochs/shared-timer.ts";
 import { Source } from "./epochs/source.ts";
+import { StateProof } from "./epochs/state-proof.ts";
 import {
   ATTEST,
   ATTESTATION,
@@ -90,19 +103,8 @@ import { replayMs } from "./sync/catch-up.ts";
 import type { Tracer } from "./trace-events.ts";
 import { type Restored, StateReceiver } from "./transfer/state-receiver.ts";
 import { StateSource } from "./transfer/state-source.ts";
-import { encodeTargetRecord, isTargetRecord, restoredPoint } from "./transfer/target-record.ts";
+import { encodeTargetRecord, restoredPoint } from "./transfer/target-record.ts";
 import type { Need } from "./transfer/target-search.ts";
-
-/**
- * A state without any record in the log counts as the remains of a lost log. So each replica writes this record first.
- * In the first round of an epoch, the record also says that the state is proven under the rule of that epoch, and of no later one.
- */
-const BEGUN = Uint8Array.of(36);
-
-const provenRoundOf = (records: readonly LogRecord[]): Round =>
-  records
-    .filter((record) => !isTargetRecord(record))
-    .reduce((proven, { bytes, round }) => (bytes[0] === BEGUN[0] ? round : Math.max(proven, round)), 0);
 
 export function createSupervisor<Reply>(
   options: SupervisorOptions,
@@ -111,8 +113,23 @@ export function createSupervisor<Reply>(
   return new EpochSupervisor(options, ports);
 }
 
-/** The runtime of the newest epoch. */
+type Phase<Reply> =
+  | { readonly kind: "new" }
+  /** Applies attested commits, or takes a snapshot. Learners and observers stay here, and members until they have the first state. */
+  | { readonly kind: "following" }
+  /** Has the first state of the newest epoch, and waits until that state is durable. */
+  | { readonly kind: "starting" }
+  | Running<Reply>
+  /** Takes nothing under the rule of the newest epoch, because its Byzantine bound is below the configured minimum. */
+  | { readonly kind: "refusing" }
+  /** Has no seat any more, and only supplies its state to the new members. */
+  | { readonly kind: "removed" }
+  /** The status still shows the last runtime. */
+  | { readonly kind: "stopped"; readonly last: Running<Reply> | undefined };
+
+/** Takes part in the newest epoch, through a runtime. */
 interface Running<Reply> {
+  readonly kind: "running";
   readonly runtime: Runtime<ReplyTicket<Reply>>;
   readonly indexes: ReadonlyMap<MemberNumber, number>;
   /** The runtime takes frames. Epoch 0 needs no position, and its peers send again what is dropped before the start. */
@@ -136,39 +153,30 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   readonly #observation: Observation<ReplyTicket<Reply>>;
   readonly #forwardedRequests: ForwardedRequests;
   readonly #reports: Reports;
+  readonly #proof: StateProof;
+  readonly #durable: DurableState;
+  readonly #timer: SharedTimer;
   readonly #health = new Health();
   readonly counters: Counters = newCounters();
   role: Role = "learner";
   self: EpochMember | undefined;
-  #running: Running<Reply> | undefined;
-  #state: "new" | "started" | "stopped" = "new";
+  #phase: Phase<Reply> = { kind: "new" };
   /** The records that the start found, until a runtime takes them. */
   #records: readonly LogRecord[] = [];
-  /** The log of the newest epoch cannot continue from a state that lacks this commit. */
+  /** The block log of the newest epoch cannot continue from a state that lacks this commit. */
   #resumableIndex: CommitIndex = 0;
-  /** The last epoch in which this replica has taken part with its present log. */
+  /** The last epoch in which this replica has taken part with its present block log. */
   #lastRunEpoch = -1;
-  /** The log has a durable record, or its sync is under way. */
-  #log: "empty" | "syncing" | "used" = "empty";
-  /** The state is proven under the rule of the epoch of this round. */
-  #provenRound: Round = 0;
-  #durableIndex: CommitIndex;
-  #flushedIndex: CommitIndex = 0;
   /** The state names another block log of this member. Until that changes, the next epoch would begin with a recovery. */
   #isUnrecorded = false;
   /** The members that have run the newest epoch. */
   readonly #started = new Set<MemberNumber>();
   /** The last epoch whose members are known to run without this replica. */
   #startedEpoch = -1;
-  /** The last epoch that was reported as weaker than the configured minimum. */
-  #weakEpoch = -1;
   /** The last runtime's time minus the wall clock, and its lead over the wall clocks. */
   #clock = { offset: 0, aheadMs: 0 };
   #timeAsked: Millis = 0;
   #isScheduled = false;
-  /** The loop has one timer. It serves the runtime and the supervisor. */
-  #runtimeTimer: { readonly time: Millis; readonly run: () => void } | undefined;
-  #wakeAt: Millis = Number.POSITIVE_INFINITY;
 
   constructor(options: SupervisorOptions, ports: SupervisorPorts<ReplyTicket<Reply>>) {
     const { cluster, first, rules, tuning } = options;
@@ -176,11 +184,13 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#options = options;
     this.#ports = ports;
     this.#trace = trace;
-    this.#durableIndex = machine.index;
     const epochs = (this.#epochs = new EpochChain(cluster, first, keys));
     const peers = (this.#peers = new Peers(epochs, links));
     const { send } = peers;
     const history = (this.#history = new History(ports, tuning.followedBytesMax, (isNew) => this.#advanced(isNew)));
+    this.#proof = new StateProof(epochs, ports.blockLog, () => this.#schedule());
+    this.#durable = new DurableState(history, () => machine.flush());
+    this.#timer = new SharedTimer(loop, () => this.#schedule());
     const handover = (this.#handover = new Handover(first.members.length, rules, tuning));
     const common = { epochs, history, keys, trace, send, sign: this.#sign };
     const observation = (this.#observation = new Observation({
@@ -250,8 +260,19 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#running === undefined
         ? this.forward(command, ({ kind }) => (kind === "done" ? ticket.reply() : ticket.fail()))
         : this.#running.runtime.submit(command, ticket);
-    this.#reports = new Reports(options, { ...common, submit, isDurable: (index) => this.#isDurable(index) });
+    this.#reports = new Reports(options, { ...common, submit, isDurable: (index) => this.#durable.includes(index) });
     this.#updateRole();
+  }
+
+  get #running(): Running<Reply> | undefined {
+    const phase = this.#phase;
+    if (phase.kind === "running") return phase;
+    return phase.kind === "stopped" ? phase.last : undefined;
+  }
+
+  /** Whether the supervisor has started, and has not stopped. */
+  get #isActive(): boolean {
+    return this.#phase.kind !== "new" && this.#phase.kind !== "stopped";
   }
 
   get epoch(): Epoch {
@@ -284,7 +305,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   get availability(): Availability {
-    if (this.#state !== "started") return "stopped";
+    if (!this.#isActive) return "stopped";
     const availability = this.#running?.runtime.availability;
     if (availability !== undefined) return this.#isUnrecorded && serves(availability) ? "recovering" : availability;
     if (this.role === "leaving" || this.role === "retired") return "removed";
@@ -321,20 +342,19 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   start({ certificates, records }: SupervisorStart): void {
     for (const certificate of certificates) this.#epochs.add(certificate);
     this.#records = [...records];
-    if (this.#records.length > 0) this.#log = "used";
-    this.#provenRound = provenRoundOf(this.#records);
+    this.#proof.found(this.#records);
     if (recordsOf(this.epoch, this.#records).length > 0) this.#lastRunEpoch = this.epoch.epoch;
     this.#follower.restoredAt = restoredPoint(this.#records, this.#history.index);
     this.#checkResumable();
-    this.#state = "started";
+    this.#becomeFollowing();
     this.#stateReceiver.start(this.#ports.loop.now());
     this.#updateRole();
     this.#iterate();
   }
 
   /**
-   * A replica whose state was corrupt starts with an empty one, which its log may not reach back to. The log still has its votes,
-   * so the replica needs no recovery. It waits for a snapshot from which the log can continue, and only then runs the epoch.
+   * A replica whose state was corrupt starts with an empty one, which its block log may not reach back to. The block log still has its votes,
+   * so the replica needs no recovery. It waits for a snapshot from which the block log can continue, and only then runs the epoch.
    */
   #checkResumable(): void {
     const { epoch } = this;
@@ -350,7 +370,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   stop(): void {
-    this.#state = "stopped";
+    this.#phase = { kind: "stopped", last: this.#running };
     this.#running?.runtime.stop();
     this.#follower.stop();
     this.#stateReceiver.close();
@@ -384,7 +404,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   /** Whether the forwarder takes a request now. If so, it sends the request in the next iteration. */
   #forwards(): boolean {
-    if (this.#state !== "started" || !this.#observation.isCurrent) return false;
+    if (!this.#isActive || !this.#observation.isCurrent) return false;
     this.#schedule();
     return true;
   }
@@ -419,12 +439,14 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   receive(from: MemberNumber, bytes: Uint8Array, channel: Channel): void {
     const link = this.#peers.linked.get(from);
-    if (link === undefined || this.#state !== "started") return;
+    if (link === undefined || !this.#isActive) return;
     if (!link.hasSpoken && this.epoch.epoch > 0) this.#schedule();
     link.hasSpoken = true;
     if (!isSupervisorFrame(bytes)) {
-      const index = this.isInEpoch(link, channel) ? this.#running?.indexes.get(from) : undefined;
-      if (index !== undefined) this.#running!.runtime.receive(index, bytes);
+      const phase = this.#phase;
+      if (phase.kind !== "running" || !this.isInEpoch(link, channel)) return;
+      const index = phase.indexes.get(from);
+      if (index !== undefined) phase.runtime.receive(index, bytes);
       return;
     }
     const frame = link.isIgnored ? undefined : decodeFrame(bytes);
@@ -433,13 +455,17 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#schedule();
   }
 
-  /** Whether the next frame on this channel belongs to the newest epoch. */
+  /**
+   * Whether the next frame on this channel belongs to the newest epoch (safety.md, rule 24). Messages carry no epoch, and each
+   * epoch counts its rounds from 1. So a late answer from the epoch before would pass a read barrier or end a recovery with a
+   * round of another graph.
+   */
   isInEpoch(link: Link, channel: Channel): boolean {
     return link.runs(this.epoch.epoch, channel);
   }
 
   stateDurable(index: CommitIndex): void {
-    this.#durableIndex = Math.max(this.#durableIndex, index);
+    this.#durable.flushed(index);
     this.#stateSource.flushed();
     this.#running?.runtime.stateDurable(Math.min(index, this.#stateSource.pinnedIndex(this.#ports.loop.now())));
     if (this.#running === undefined || this.#isSealed) this.#schedule();
@@ -450,11 +476,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   takeCertificate(certificate: Uint8Array): boolean {
-    return this.#state === "started" && this.#epochs.check(certificate) === "valid" && this.#endEpoch(certificate);
+    return this.#isActive && this.#epochs.check(certificate) === "valid" && this.#endEpoch(certificate);
   }
 
   prove(entry: number, fromEpoch: number, answer: (proof: Proof | undefined) => void): void {
-    if (this.#state === "started" && this.role === "member")
+    if (this.#isActive && this.role === "member")
       this.#prover.request({ entry, fromEpoch, answer }, this.#ports.loop.now());
     else answer(undefined);
     this.#schedule();
@@ -605,14 +631,17 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return this.role !== "learner" && !this.isStateDiscarded && this.#running?.runtime.isDoubtful !== true;
   }
 
-  /** Whether this replica may vouch for its state. */
+  /**
+   * Whether this replica may vouch for its state with a signature (safety.md, rule 26). Other replicas rely on one honest signer,
+   * so an honest signature of an unproven state would spread that state.
+   */
   get #maySign(): boolean {
     return this.#maySupply && this.isStateProven;
   }
 
   /** A Byzantine member, or the thief of a removed key, can supply a false state under the rule of an earlier epoch. */
   get isStateProven(): boolean {
-    return this.#provenRound >= firstRoundOf(this.#epochs.distrusting);
+    return this.#proof.isCurrent;
   }
 
   get isStateDiscarded(): boolean {
@@ -628,10 +657,13 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (this.isStateProven) return false;
     const isServingInCrashMode = this.#epochs.distrusting.fault.byzantine === 0 && serves(this.availability);
     const least = Math.max(isServingInCrashMode ? 0 : 1, this.#options.tuning.byzantineMin);
-    return this.#epochs.bounds.findLast((_, epoch) => firstRoundOf({ epoch }) <= this.#provenRound)! < least;
+    return this.#proof.byzantineBound < least;
   }
 
-  /** Keeps a state that has reached the distrusting epoch only if the epoch certificate before it, or a committee since then, proves the state. */
+  /**
+   * Proves or discards a state that has reached an epoch which distrusts earlier keys (safety.md, rule 26). The state stays only
+   * if it has the digest in the certificate before that epoch, or if a committee since then has attested it.
+   */
   #proveState(): void {
     const [follower, history, { epoch, start }] = [this.#follower, this.#history, this.#epochs.distrusting];
     if (this.isStateProven || follower.isDiscarded || history.index < start) return;
@@ -649,24 +681,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     // Queued commits, an open transfer and a commit point may stem from the earlier epoch.
     this.#stopFollowing();
     if (!isAttested) follower.restoredAt = undefined;
-    this.#provenRound = firstRoundOf({ epoch: this.#epochs.epochOf(history.index + 1) });
-    this.#ports.blockLog.append(this.#provenRound, BEGUN);
-    // A runtime syncs the log before it applies a commit. If a follower loses the record, it only takes another snapshot.
+    this.#proof.add(history.index);
+    // A runtime syncs the block log before it applies a commit. If a follower loses the record, it only takes another snapshot.
     if (this.role !== "member") this.#ports.blockLog.sync(() => undefined);
     this.#schedule();
-  }
-
-  /**
-   * The log can outlive the state or the epoch certificate that its proof is about. The replica withdraws such a proof durably before it takes
-   * commits or a state, because these may be false. Returns whether the log allows the replica to take them.
-   */
-  #limitProof(): boolean {
-    const { index } = this.#history;
-    if (this.#provenRound >= firstRoundOf({ epoch: this.#epochs.epochOf(index + 1) + 1 })) {
-      this.#provenRound = index < this.epoch.start ? 0 : firstRoundOf(this.epoch);
-      this.#syncProof();
-    }
-    return this.#log !== "syncing";
   }
 
   get #statePoint(): EpochPoint | undefined {
@@ -727,7 +745,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       if (!this.#peers.mayFollow(peer) || this.#removalOf(peer) > 0) this.#source.end(peer);
     this.#history.isFollowed = this.#peers.hasFollower;
     this.#updateHealth();
-    if (this.#state === "started") this.#ports.changed?.();
+    if (this.#isActive) this.#ports.changed?.();
   }
 
   #findObserver(): void {
@@ -745,7 +763,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   /** Tells the peer what it lacks, and tells the runtime whether the peer takes part in its epoch. */
   #connect(member: MemberNumber, link: Link): void {
-    if (this.#state !== "started") return;
+    if (!this.#isActive) return;
     const running = this.#running?.isAnnounced === true ? this.#running : undefined;
     // An observer that has just got a seat may lack the last state. The old members must not leave before it has that state.
     const isObserving = this.#epochs.self === undefined && this.#observation.isCurrent;
@@ -773,22 +791,22 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   #schedule(): void {
-    if (this.#isScheduled || this.#state !== "started") return;
+    if (this.#isScheduled || !this.#isActive) return;
     this.#isScheduled = true;
     this.#ports.loop.defer(this.#run);
   }
 
   readonly #run = (): void => {
     this.#isScheduled = false;
-    if (this.#state === "started") this.#iterate();
+    if (this.#isActive) this.#iterate();
   };
 
   #iterate(): void {
     const now = this.#ports.loop.now();
     this.#reports.wakeAt = Number.POSITIVE_INFINITY;
     this.#signEnd();
-    if (this.#running === undefined) this.#follow(now);
-    else this.#supplyRuntime(this.#running, now);
+    if (this.#phase.kind === "running") this.#supplyRuntime(this.#phase, now);
+    else this.#runWithoutRuntime(now);
     if (this.#observation.run(now)) {
       this.#ports.changed?.();
       this.#schedule();
@@ -812,29 +830,29 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#reports.recordDirectory(self, recorded.directory, now);
   }
 
-  /** Whether the state is durable up to this commit. If it is not, it soon will be. */
-  #isDurable(index: CommitIndex): boolean {
-    if (this.#durableIndex >= index) return true;
-    if (this.#flushedIndex < index && this.#history.partial === undefined) {
-      this.#flushedIndex = this.#history.index;
-      this.#ports.machine.flush();
-    }
-    return false;
-  }
-
+  /**
+   * Signs the end of the epoch, and makes the certificate when a quorum has signed (safety.md, rule 23).
+   *
+   * The signature says that this member has the last state on its disk. The certificate stops all runtimes of the epoch, so nothing
+   * decides its last commits again. If the signers held the state only in memory, a loss of power could leave no replica with it.
+   */
   #signEnd(): void {
     const epochs = this.#epochs;
     if (epochs.self === undefined || !this.#isSealed || !this.#maySign) return;
     const { index, membership, time } = this.#history;
-    if (epochs.ownSignature === undefined && this.#isDurable(index)) {
+    if (epochs.ownSignature === undefined && this.#durable.includes(index)) {
       epochs.sign({ next: membership, time, digest: this.#ports.machine.digest() });
       this.#trace("end-signed", { epoch: this.epoch.epoch, commit: index });
     }
+    if (epochs.ownSignature === undefined) return;
+    invariant(this.#durable.index >= index, "rule 23: the end of an epoch is signed before its state is durable");
     const certificate = epochs.assemble();
-    if (certificate !== undefined) this.#endEpoch(certificate);
+    if (certificate === undefined) return;
+    invariant(epochs.check(certificate) === "valid", "rule 23: an own epoch certificate is invalid");
+    this.#endEpoch(certificate);
   }
 
-  /** Takes a valid certificate. A replica whose state has diverged stays in its epoch, so that its divergence stays. */
+  /** Takes a valid certificate. A replica whose state has diverged stays in its epoch, which has the record of that divergence. */
   #endEpoch(certificate: Uint8Array): boolean {
     const runtime = this.#running?.runtime;
     if (runtime?.availability === "diverged" && runtime.status().divergence?.isFinal === true) return false;
@@ -843,7 +861,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#epochs.add(certificate);
     this.#started.clear();
     this.#trace("epoch-ended", { epoch: epoch.epoch, commit: this.epoch.start });
-    this.#running = undefined;
+    this.#becomeFollowing();
     // The links of a removed member or of an old key end after these frames.
     for (const [member, link] of this.#peers.linked) {
       link.isInEpoch = false;
@@ -862,14 +880,15 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const { loop } = this.#ports;
     this.#clock = { offset: runtime.time - loop.wall(), aheadMs: runtime.aheadMs };
     const { commits, ...unfinished } = runtime.handOver();
-    this.#runtimeTimer = undefined;
+    this.#timer.forgetRuntime();
     const { partial } = this.#history;
     const made = commits.filter(({ index }) => index <= this.epoch.start);
     this.#follower.add(made.map((commit) => (commit.index === partial?.index ? partial : commitOf(epoch, commit))));
     this.#handover.begin(epoch.epoch, self.number, unfinished, mayWait ? loop.now() + HANDOVER_PATIENCE_MS : undefined);
   }
 
-  #follow(now: Millis): void {
+  /** One iteration in any phase without a runtime: applies the queued commits, takes a transition that is due, and runs the phase. */
+  #runWithoutRuntime(now: Millis): void {
     const [follower, history] = [this.#follower, this.#history];
     const isEndless = (this.role === "learner" || this.role === "observer") && this.isStateProven;
     const until = (): CommitIndex => (isEndless ? Number.POSITIVE_INFINITY : this.#followedEpoch.start);
@@ -883,25 +902,66 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     // A former member would get its answers only after it has caught up.
     if (this.role === "learner") this.#handover.abandon();
     this.#proveState();
-    if (this.isTooWeak) this.#awaitStrongerEpoch();
-    else if (history.index >= until() && !follower.isDiscarded) {
-      this.#stopFollowing();
-      this.#handover.passed();
-      if (this.role === "member" && this.#mayRun() && this.#limitProof()) this.#startRuntime();
-    } else if (this.role === "leaving" || this.role === "retired") {
-      this.#stopFollowing();
-      this.#handover.abandon();
-    } else if (this.#isLogUsed() && this.#limitProof()) {
-      if (!this.#stateReceiver.isCopying) follower.run(now, until());
-      else follower.pause();
-      const indexMin = Math.max(follower.index + 1, this.#resumableIndex);
-      // If the log has deleted this whole epoch, the replica has lost the epoch certificate, and the other members send it again.
-      const isNeeded = follower.needsState && Number.isFinite(indexMin);
-      const restored = this.#runTransfer(isNeeded, { indexMin, needsPoint: this.role === "member" }, now);
-      if (restored !== undefined) follower.restored(restored.claim, restored.epoch.epoch, restored.sources[0], now);
-      // A source without a quorum has no newer commit, but the cluster may have many.
-      if (isEndless && follower.isCaughtUp && now - follower.currentAt < CURRENT_MS) this.#askForSeat(now);
-    } else this.#stateReceiver.wakeAt = Number.POSITIVE_INFINITY;
+
+    const hasFirstState = history.index >= until() && !follower.isDiscarded;
+    if (this.isTooWeak) this.#becomeRefusing();
+    else if (this.role === "leaving" || this.role === "retired") this.#becomeRemoved(hasFirstState);
+    else if (hasFirstState) this.#becomeStarting();
+    else this.#becomeFollowing();
+
+    if (this.#phase.kind === "following") this.#follow(now, until());
+    else this.#stopTransfer();
+    if (this.#phase.kind === "starting" && this.#mayRun()) this.#becomeRunning();
+  }
+
+  #becomeFollowing(): void {
+    if (this.#phase.kind !== "following") this.#phase = { kind: "following" };
+  }
+
+  /** A learner or an observer passes this phase when its state gets a new proof, and follows again in the next iteration. */
+  #becomeStarting(): void {
+    if (this.#phase.kind === "starting") return;
+    this.#phase = { kind: "starting" };
+    this.#stopFollowing();
+    this.#handover.passed();
+  }
+
+  /** With the last commit of its epoch, the replica knows that its remaining commands were not applied. */
+  #becomeRemoved(hasLastCommit: boolean): void {
+    if (this.#phase.kind === "removed") return;
+    this.#phase = { kind: "removed" };
+    this.#stopFollowing();
+    if (hasLastCommit) this.#handover.passed();
+    else this.#handover.abandon();
+  }
+
+  #becomeRefusing(): void {
+    if (this.#phase.kind === "refusing") return;
+    this.#phase = { kind: "refusing" };
+    this.#stopFollowing();
+    this.#handover.abandon();
+    this.#handover.refuse();
+    const { epoch, fault } = this.epoch;
+    this.#trace("epoch-too-weak", { epoch, byzantine: fault.byzantine, minimum: this.#options.tuning.byzantineMin });
+  }
+
+  /** Fetches the commits up to `until`, or a snapshot if no source has them. */
+  #follow(now: Millis, until: CommitIndex): void {
+    const follower = this.#follower;
+    if (!this.#proof.mayTakeState(this.#history.index)) {
+      this.#stateReceiver.wakeAt = Number.POSITIVE_INFINITY;
+      return;
+    }
+    if (!this.#stateReceiver.isCopying) follower.run(now, until);
+    else follower.pause();
+    const indexMin = Math.max(follower.index + 1, this.#resumableIndex);
+    // If the block log has deleted this whole epoch, the replica has lost the epoch certificate. The other members send it again.
+    const isNeeded = follower.needsState && Number.isFinite(indexMin);
+    const restored = this.#runTransfer(isNeeded, { indexMin, needsPoint: this.role === "member" }, now);
+    if (restored !== undefined) follower.restored(restored.claim, restored.epoch.epoch, restored.sources[0], now);
+    // A source without a quorum has no newer commit, but the cluster may have many.
+    const isCurrent = follower.isCaughtUp && now - follower.currentAt < CURRENT_MS;
+    if (!Number.isFinite(until) && isCurrent) this.#askForSeat(now);
   }
 
   /** The follower stops before this epoch. A state without a proof first stops at the epoch certificate that can prove it. */
@@ -912,16 +972,6 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   /** Under the rule of such an epoch, a single faulty member could supply false blocks, commits or states. */
   get isTooWeak(): boolean {
     return this.epoch.fault.byzantine < this.#options.tuning.byzantineMin;
-  }
-
-  #awaitStrongerEpoch(): void {
-    const { epoch, fault } = this.epoch;
-    this.#stopFollowing();
-    this.#handover.abandon();
-    this.#handover.refuse();
-    if (this.#weakEpoch < epoch)
-      this.#trace("epoch-too-weak", { epoch, byzantine: fault.byzantine, minimum: this.#options.tuning.byzantineMin });
-    this.#weakEpoch = epoch;
   }
 
   #stopFollowing(): void {
@@ -941,9 +991,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     }
     const restored = this.#stateReceiver.run(now, need);
     if (restored === undefined) return undefined;
-    // A discarded state may have had a higher index.
-    this.#durableIndex = Math.min(this.#durableIndex, restored.claim.last);
-    this.#flushedIndex = Math.min(this.#flushedIndex, restored.claim.last - 1);
+    this.#durable.replaced(restored.claim.last);
     this.#schedule();
     return restored;
   }
@@ -958,7 +1006,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     });
   }
 
-  /** The runtime continues during the copy, and keeps its own blocks, its log and its signing records. */
+  /** The runtime continues during the copy, and keeps its own blocks, its block log and its signing records. */
   #supplyRuntime({ indexes, runtime }: Running<Reply>, now: Millis): void {
     const restored = this.#runTransfer(runtime.needsState, { indexMin: runtime.stateIndexMin, needsPoint: true }, now);
     runtime.setCopying(this.#stateReceiver.isCopying);
@@ -975,39 +1023,34 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     else if (members.length < this.epoch.members.length) this.#reports.offerSpare(learner, members, now);
   }
 
-  #isLogUsed(): boolean {
-    if (this.#log === "empty") this.#syncProof();
-    return this.#log === "used";
-  }
-
-  #syncProof(): void {
-    this.#log = "syncing";
-    this.#ports.blockLog.append(this.#provenRound, BEGUN);
-    this.#ports.blockLog.sync(() => {
-      this.#log = "used";
-      this.#schedule();
-    });
-  }
-
   /**
-   * The first state of the epoch must be durable: after a crash of all new members, the old ones may be gone. A state of a later
-   * epoch waits for the certificates that lead to it.
+   * Whether this replica may take part in the newest epoch (safety.md, rule 24).
+   *
+   * The first state of the epoch must be durable, because the old members leave as soon as a quorum of the new ones runs. After
+   * a loss of power, no replica might have that state. A state of a later epoch waits for the certificates that lead to it.
    */
   #mayRun(): boolean {
-    const isLater = this.#history.membership.epoch > this.epoch.epoch && !this.#isSealed;
-    return !isLater && this.#log !== "syncing" && this.#isDurable(this.epoch.start);
+    const { index, membership } = this.#history;
+    const isLater = membership.epoch > this.epoch.epoch && !this.#isSealed;
+    if (this.role !== "member" || isLater || this.#proof.isSyncing) return false;
+    return this.#durable.includes(this.epoch.start) && this.#proof.limit(index);
   }
 
   /**
-   * If epoch certificate names this block log, the log is older than the epoch, and has all that the member did in it. Otherwise the member
-   * begins with a recovery. After its first record, the runtime knows by itself whether it recovers.
+   * Whether the member must begin the epoch with a recovery (safety.md, rule 18). `records` are those of this epoch.
+   *
+   * Each block log has a random id, and the epoch names the id of each member. A block log with that id is older than the epoch,
+   * so it has all that the member did in the epoch. With another id, the member may have made and signed blocks that it no longer
+   * knows, and would contradict them. Once the epoch has a record, the runtime reads from the block log whether it recovers.
    */
   hasLostLog(self: EpochMember, records: readonly LogRecord[]): boolean {
     return records.length === 0 && self.directory !== this.#options.directory;
   }
 
-  #startRuntime(): void {
+  #becomeRunning(): void {
     const { committee, epoch, last } = this.#epochs;
+    invariant(this.#durable.index >= epoch.start, "rule 24: an epoch starts before its first state is durable");
+    invariant(this.isStateProven && !this.isStateDiscarded, "rule 26: an epoch starts with an unproven state");
     const self = this.#epochs.self!;
     const { keys, links, blockLog, loop, machine } = this.#ports;
     const { rules, tuning } = this.#options;
@@ -1016,7 +1059,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const runtime = createRuntime(
       { committee, self: epoch.members.indexOf(self), rules, tuning, origin, level: machine.levelOfEpoch(epoch.epoch) },
       {
-        loop: loopOf(loop, (time, run) => isCurrent() && this.#wakeRuntimeAt(time, run)),
+        loop: loopOf(loop, (time, run) => isCurrent() && this.#timer.wakeRuntimeAt(time, run)),
         blockLog: blockLogOf(epoch, blockLog, (bytes) => void (this.#stateSource.logBytes += bytes)),
         links: linksOf(epoch, links, isCurrent),
         machine: machineOf(epoch, machine, this.#history, (timeBefore, at) => {
@@ -1036,15 +1079,14 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const indexes = new Map(
       epoch.members.flatMap((member, index) => (member === self ? [] : [[member.number, index] as const])),
     );
-    const running: Running<Reply> = { runtime, indexes, isAnnounced: epoch.epoch === 0 };
+    const running: Running<Reply> = { kind: "running", runtime, indexes, isAnnounced: epoch.epoch === 0 };
     const records = recordsOf(epoch, this.#records);
     const { restoredAt } = this.#follower;
-    this.#running = running;
+    this.#phase = running;
     this.#lastRunEpoch = epoch.epoch;
-    // After the loss of a certificate, the log has records of later epochs.
+    // After the loss of a certificate, the block log has records of later epochs.
     this.#records = recordsAfter(epoch, this.#records);
-    if (this.#log === "empty") blockLog.append(0, BEGUN);
-    this.#log = "used";
+    this.#proof.beforeRuntime();
     if (epoch.epoch > 0) this.#trace("epoch-started", { epoch: epoch.epoch, members: epoch.members.length });
     runtime.advanceTime(this.#timeAsked);
     runtime.start({
@@ -1074,44 +1116,20 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#schedule();
   }
 
-  #wakeRuntimeAt(time: Millis, run: () => void): void {
-    this.#runtimeTimer = { time, run };
-    this.#ports.loop.wakeAt(Math.min(time, this.#wakeAt), this.#wake);
-  }
-
   #setTimer(now: Millis): void {
-    const before = this.#wakeAt;
     const parts = [this.#follower, this.#source, this.#attester, this.#prover, this.#reports, this.#observation];
     const transferAt = Math.min(this.#stateReceiver.wakeAt, this.#stateSource.wakeAt);
     // A timer would cost a transfer a millisecond for each step.
     const hasWork = transferAt <= now;
     if (hasWork) this.#schedule();
-    this.#wakeAt = Math.min(
-      this.#handover.until ?? Number.POSITIVE_INFINITY,
-      hasWork ? Number.POSITIVE_INFINITY : transferAt,
-      ...parts.map(({ wakeAt }) => wakeAt),
+    this.#timer.wakeSupervisorAt(
+      Math.min(
+        this.#handover.until ?? Number.POSITIVE_INFINITY,
+        hasWork ? Number.POSITIVE_INFINITY : transferAt,
+        ...parts.map(({ wakeAt }) => wakeAt),
+      ),
     );
-    if (this.#wakeAt !== before) this.#armTimer();
   }
-
-  #armTimer(): void {
-    this.#ports.loop.wakeAt(Math.min(this.#runtimeTimer?.time ?? Number.POSITIVE_INFINITY, this.#wakeAt), this.#wake);
-  }
-
-  readonly #wake = (): void => {
-    const now = this.#ports.loop.now();
-    const timer = this.#runtimeTimer;
-    const isOwn = this.#wakeAt <= now;
-    if (timer !== undefined && timer.time <= now) {
-      this.#runtimeTimer = undefined;
-      timer.run();
-    }
-    if (isOwn) {
-      this.#wakeAt = Number.POSITIVE_INFINITY;
-      this.#schedule();
-    }
-    if (isOwn || this.#runtimeTimer === undefined) this.#armTimer();
-  };
 }
 
 const serves = (availability: Availability): boolean => availability === "ready" || availability === "overloaded";

@@ -1,5 +1,5 @@
-// The rare paths of the engine. The engine reports each time that it takes one. A replica writes the report to its log, and the
-// simulator counts the reports and aims faults at them.
+// Trace events: the rare paths of the engine. The engine reports each time that it takes one. A replica passes the event to its logger,
+// and the simulator counts the events and aims faults at them.
 
 export type TraceEvent =
   | "recovery-started"
@@ -20,6 +20,7 @@ export type TraceEvent =
   | "state-behind-log"
   | "own-blocks-kept"
   | "proposal-resumed"
+  | "proposal-forged"
   | "proposal-refused"
   | "proposal-withdrawn"
   | "withdrawn-certified"
@@ -76,6 +77,7 @@ export const TRACE_EVENTS: Readonly<Record<TraceEvent, TraceLine>> = {
   ),
   "own-blocks-kept": debug("own blocks are newer than the horizon of the snapshot: keeping the blocks"),
   "proposal-resumed": debug("the block log ends with a proposal that has no certificate: proposing it again"),
+  "proposal-forged": warn("a member sent a proposal in the name of another member: dropping it"),
   "proposal-refused": info("a member cannot sign the own proposal"),
   "proposal-withdrawn": info("the own proposal cannot get a certificate: withdrawing it"),
   "withdrawn-certified": info("a withdrawn proposal got a certificate"),

@@ -22,7 +22,6 @@ it("a follower needs a snapshot, although a Byzantine member supplies old commit
   };
   const follower = new Follower(ports as never);
   Object.assign(follower, { isProven: () => true, isClaimed: () => true, add: () => undefined });
-  const emptyCommit = new Uint8Array(7);
   for (let now = 0; now < 30_000; now += 1) {
     follower.run(now, 1_000);
     const { frame, to } = requests.at(-1)!;
@@ -33,6 +32,7 @@ it("a follower needs a snapshot, although a Byzantine member supplies old commit
     }
     now += DRIP_MS;
     const next = history.index + 1;
+    const emptyCommit = Uint8Array.of(0, next, 0, 0, 0, 0, 0);
     const claim = { first: next, last: next, digest: "", bytes: emptyCommit.length, point: new Uint8Array(0) };
     follower.received(
       to,

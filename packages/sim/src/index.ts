@@ -81,6 +81,7 @@ export { type RunOptions, ScenarioRun } from "./run/scenario-run.ts";
 export { interruptTransfer } from "./scenario/interrupted-transfers.ts";
 export { distantLearner, distantMember } from "./scenario/named/distant.ts";
 export { crashDuringHandover } from "./scenario/named/epochs.ts";
+export { fuzzFrames, randomForgeryScenario } from "./scenario/random-forgeries.ts";
 export { randomMemberScenario } from "./scenario/random-members.ts";
 export { randomOutageScenario } from "./scenario/random-outages.ts";
 export {

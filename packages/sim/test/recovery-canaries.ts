@@ -1,5 +1,5 @@
 // Broken rules without which a quorum does not recover.
-import { CatchUp, EpochSupervisor, StateCopy, StateSource, TargetSearch } from "@quorate/engine/internals";
+import { CatchUp, EpochSupervisor, StateReceiver, StateSource, TargetSearch } from "@quorate/engine/internals";
 import { randomOutageScenario } from "../src/scenario/random-outages.ts";
 import { randomTransferScenario } from "../src/scenario/random-transfers.ts";
 import { SCENARIOS } from "../src/scenario/registry.ts";
@@ -47,6 +47,13 @@ export const RECOVERY_CANARIES: readonly Canary[] = [
   },
   {
     ...STOPPED,
+    name: "scan-restarts",
+    about: "a source of blocks begins again at the start of its answer in each turn",
+    scenario: named("scan-longer-than-a-turn"),
+    sabotage: () => replace(CatchUp.prototype, "continuesAnswer", () => false),
+  },
+  {
+    ...STOPPED,
     name: "offer-without-point",
     about: "a source offers its state before it has read its log",
     scenario: named("source-starts-during-request"),
@@ -57,8 +64,23 @@ export const RECOVERY_CANARIES: readonly Canary[] = [
     name: "laggard-kept",
     about: "a receiver waits for each page of a slow signer, although other members could supply it",
     scenario: named("pages-just-in-time"),
-    sabotage: () => replace(StateCopy.prototype, "dropLaggard", () => false),
+    sabotage: () => replace(StateReceiver.prototype, "isManifestLate", () => false),
     report: /caught up after/,
+  },
+  {
+    ...STOPPED,
+    name: "reconnecting-signer-kept",
+    about: "a receiver waits for a page for as long as its source renews the link",
+    scenario: named("signer-reconnects"),
+    sabotage: () => replace(StateReceiver.prototype, "isManifestLate", () => false),
+    report: /caught up after/,
+  },
+  {
+    ...STOPPED,
+    name: "failed-signers-forgotten",
+    about: "a receiver chooses the signers of a failed copy again",
+    scenario: named("cosigned-false-page"),
+    sabotage: () => replace(TargetSearch.prototype, "failed", () => undefined),
   },
 ];
 

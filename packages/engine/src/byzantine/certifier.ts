@@ -1,6 +1,6 @@
 // Byzantine mode: makes and checks certificates. A block counts only with a certificate: the signatures of a quorum.
 // Every member sends its signatures to all members, and each member assembles the certificates itself.
-import { type AuthorIndex, type Committee, equalBytes, type Millis, type Round } from "@quorate/core";
+import { type AuthorIndex, type Committee, equalBytes, invariant, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { Block, isProposal, withSignatures } from "../dag/block.ts";
 import { type BlockSignature, decodeSignatures, encodeSignatures, isFor, keyOf } from "../dag/certificate.ts";
@@ -73,12 +73,23 @@ export class Certifier {
     // A certificate proves only its block and older ones.
     if (block.round <= this.#core.committer.horizon) return;
     this.identify(block);
-    if (isProposal(block.bytes!)) {
-      if (block.author !== from) return;
-      this.#signer.proposed(block, now);
-      this.#signatures.proposed(keyOf(block.digest));
-    } else if (block.isStripped) this.#stripped.add(from, block);
+    if (isProposal(block.bytes!)) this.#receiveProposal(block, from, now);
+    else if (block.isStripped) this.#stripped.add(from, block);
     else this.#receiveSigned(block, from, now);
+  }
+
+  /**
+   * Takes a proposal only from its author (safety.md, rule 11). A proposal has no signature, so only the authenticated link proves
+   * who made it. Otherwise one Byzantine member could get a block certified in an honest member's name. That block would cast votes
+   * of which the honest member knows nothing when it answers a read barrier, and would carry commands with that member's rights.
+   */
+  #receiveProposal(block: Block, from: AuthorIndex, now: Millis): void {
+    if (block.author !== from) {
+      this.#core.trace("proposal-forged", { member: from, round: block.round });
+      return;
+    }
+    this.#signer.proposed(block, now);
+    this.#signatures.proposed(keyOf(block.digest));
   }
 
   /** Checks a certificate only if it proves a block that the block manager takes. */
@@ -201,10 +212,16 @@ export class Certifier {
 
   /**
    * Accepts each of the `changed` proposals that all of these signatures cover, and removes its key: a full block manager drops the block,
-   * which then still waits. The blocks get the same certificate, which the log stores once.
+   * which then still waits. The blocks get the same certificate, which the block log stores once.
    */
   #accept(signatures: Quorum, changed: Set<string>): void {
     const { dag, blockManager } = this.#core;
+    let stake = 0;
+    for (const [member, { isValid }] of signatures) if (isValid) stake += this.#committee.stakes[member]!;
+    invariant(
+      stake >= this.#committee.thresholds.quorum,
+      "rule 13: an own certificate lacks a quorum of valid signatures",
+    );
     const certificate = encodeSignatures(signatures);
     const [first] = signatures.values();
     for (const key of first!.keys) {
@@ -224,7 +241,10 @@ export class Certifier {
     return true;
   }
 
-  /** Whether a quorum signed the block. All signatures must be valid, because this replica passes them on. */
+  /**
+   * Whether a quorum has signed the block (safety.md, rule 13). With less stake, two certificates need not share an honest signer,
+   * and two blocks of one author could count in the same round. All signatures must be valid, because this replica passes them on.
+   */
   #isCertified({ digest, signatures }: Block): boolean {
     const { stakes, thresholds } = this.#committee;
     let stake = 0;

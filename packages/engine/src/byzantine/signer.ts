@@ -1,12 +1,15 @@
 // Byzantine mode: decides which proposals of other members this member signs.
 //
-// An honest member signs the blocks of an author in the order of their rounds, one in each round, and only if they continue the
-// author's chain. Two certificates share an honest signer, so all certified blocks of an author form one chain.
+// A block counts only with the signatures of a quorum, and two quorums share an honest member. An honest member signs the blocks of
+// an author in the order of their rounds, and only if they keep the rules of the graph (`dag/rules.ts`). So for any two certified
+// blocks of an author, one honest member has checked the later one against the earlier one. A Byzantine author can therefore do no
+// more harm to the graph than an author that crashes, and both fault models use the same rule for decisions.
 
 import {
   type AuthorIndex,
   type BlockRef,
   equalBytes,
+  invariant,
   MEMBERS_MAX,
   type Millis,
   Reader,
@@ -17,11 +20,12 @@ import type { EpochCore } from "../core.ts";
 import type { Block } from "../dag/block.ts";
 import { type BlockSignature, keyOf } from "../dag/certificate.ts";
 import { hasMember } from "../dag/mask.ts";
+import { continuesChain } from "../dag/rules.ts";
 import { FETCH, REFUSAL, SIGNATURE } from "../frame-kinds.ts";
 import { type Message } from "../messages.ts";
-import type { BlockLog } from "../ports.ts";
 import { blockCommandsMax } from "../propose/submissions.ts";
 import { SIGNED_RECORD } from "../record-kinds.ts";
+import { type SyncedBlockLog } from "../synced-block-log.ts";
 import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "../time/cluster-clock.ts";
 import { Joining } from "./joining.ts";
 import type { PayloadRateLimit } from "./payload-rate-limit.ts";
@@ -44,6 +48,8 @@ interface SignedBlock {
   readonly author: AuthorIndex;
   readonly round: Round;
   readonly digest: Uint8Array;
+  /** The position of its first record in the block log, or that of the own proposal. */
+  readonly position: number;
   /** The record is durable, so the signature may be sent. */
   isDurable: boolean;
   /** Made when it is first sent. */
@@ -53,7 +59,7 @@ interface SignedBlock {
 interface SignerPorts {
   /** Sends to all linked members. */
   readonly broadcast: (message: Message) => void;
-  readonly blockLog: BlockLog;
+  readonly blockLog: SyncedBlockLog;
   readonly payloads: PayloadRateLimit;
   readonly signatures: Signatures;
 }
@@ -61,7 +67,7 @@ interface SignerPorts {
 export class Signer {
   readonly #core: EpochCore;
   readonly #clock: ClusterClock;
-  readonly #blockLog: BlockLog;
+  readonly #blockLog: SyncedBlockLog;
   readonly #payloads: PayloadRateLimit;
   readonly #signatures: Signatures;
   readonly #send: (to: AuthorIndex, message: Message) => void;
@@ -106,6 +112,7 @@ export class Signer {
       author,
       round: 0,
       digest: UNKNOWN,
+      position: 0,
       isDurable: true,
     }));
   }
@@ -163,16 +170,10 @@ export class Signer {
           continue;
         }
         const lacking = this.#lackingOf(block);
-        if (
-          lacking.length === 0 &&
-          this.#isTimely(block, latest) &&
-          this.isChained(block) &&
-          this.#core.blockManager.isValid(block)
-        ) {
+        if (lacking.length === 0 && this.#keepsRules(block) && this.#isTimely(block, latest)) {
           proposal.isSigned = true;
           this.#payloads.count(block, now);
-          const signed = { author: block.author, round: block.round, digest: block.digest, isDurable: false };
-          this.#write(signed, block.round);
+          const signed = this.#remember(block);
           this.#hold(block, now);
           this.#unsent.push(signed);
           continue;
@@ -232,7 +233,11 @@ export class Signer {
     );
   }
 
-  /** Call it when a sync begins. Call the returned function when that sync ends; it sends the signatures, unless they still wait. */
+  /**
+   * Call it when a sync begins, and call the returned function when that sync ends. That function sends the signatures whose records
+   * the sync has covered (safety.md, rule 16). If a signature left earlier, a crash could make this member forget it. The member
+   * could then sign a second block of the author in the same round, and both blocks could get a certificate.
+   */
   release(): (() => void) | undefined {
     if (this.joiningUntil !== undefined) return undefined;
     const unsent = this.#unsent;
@@ -243,23 +248,23 @@ export class Signer {
     };
   }
 
-  /** Takes a record that the start found in the log. */
-  found(bytes: Uint8Array): void {
+  /** Takes a record that the start found. Without it, the member could sign a second block in the same round. */
+  found(bytes: Uint8Array, position: number): void {
     const reader = new Reader(bytes.subarray(1));
     const [author, round] = [reader.byte(), reader.round()];
-    const signed = { author, round, digest: reader.take(reader.remaining), isDurable: true };
+    const signed = { author, round, digest: reader.take(reader.remaining), position, isDurable: true };
     if (signed.round >= this.#signed[signed.author]!.round) this.#signed[signed.author] = signed;
   }
 
-  /** Appends the records up to this round again, because the log will delete them. */
+  /** Appends the records up to this round again, because the block log will delete them. */
   keep(upTo: Round): void {
-    for (const signed of this.#signed) if (signed.round > 0 && signed.round <= upTo) this.#write(signed, upTo + 1);
+    for (const signed of this.#signed) if (signed.round > 0 && signed.round <= upTo) this.#append(signed, upTo + 1);
   }
 
-  /** After a lost disk: this member may have signed any block up to this round. */
+  /** After a lost disk: acts as if this member had signed an unknown block of each author in this round (safety.md, rule 19). */
   mayHaveSigned(upTo: Round): void {
     for (const { author, round } of this.#signed)
-      if (round < upTo) this.#write({ author, round: upTo, digest: UNKNOWN, isDurable: true }, upTo);
+      if (round < upTo) this.#remember({ author, round: upTo, digest: UNKNOWN });
   }
 
   /** Signs blocks and the own proposal, and sends the signatures to all members. */
@@ -271,6 +276,8 @@ export class Signer {
     const blocks = own !== undefined && (own.signature === undefined || isRepeated) ? [own, ...others] : others;
     for (let at = 0; at < blocks.length; at += blocksMax) {
       const together = blocks.slice(at, at + blocksMax);
+      for (const { position } of together)
+        invariant(this.#blockLog.isDurable(position), "rule 16: a signature leaves before its record is durable");
       const signature = this.#signatures.sign(together.map(({ digest }) => digest));
       for (const signed of together) signed.signature = signature;
       this.#broadcast({ kind: SIGNATURE, digests: signature.digests, signature: signature.signature });
@@ -284,21 +291,35 @@ export class Signer {
     this.#ownKey = keyOf(block.digest);
     this.#byKey.set(this.#ownKey, block);
     this.#hold(block, now);
-    this.#own = { author: block.author, round: block.round, digest: block.digest, isDurable: true };
+    this.#own = {
+      author: block.author,
+      round: block.round,
+      digest: block.digest,
+      position: block.position,
+      isDurable: true,
+    };
   }
 
   get #patienceMs(): Millis {
     return 2 + 2 * this.#core.pacemaker.messageMs;
   }
 
-  /** Whether the block comes after the author's last block that this member signed, and does not leave it out. */
-  mayFollow(last: Round, { previous, recovered, round }: Block): boolean {
-    return round > last && (recovered ? round >= last + 2 : previous >= last);
+  /** Whether the block continues the chain of the author's blocks that this member has signed, the last one in round `last`. */
+  mayFollow(last: Round, block: Block): boolean {
+    return continuesChain(last, block);
   }
 
   /**
-   * Whether the block has the digest of the author's accepted previous block. Its certificate will also prove that
-   * block.
+   * Whether a proposal that continues the chain, and whose references are all in the DAG, may be signed (safety.md, rule 12).
+   * Receivers check a certificate instead of the author, so the signers must refuse each block that an honest author would not make.
+   */
+  #keepsRules(block: Block): boolean {
+    return this.isChained(block) && this.#core.blockManager.isValid(block);
+  }
+
+  /**
+   * Whether the block has the digest of the author's accepted previous block. Its certificate will also prove that block, so a false
+   * digest would let the author give a member that is behind a second block of that round.
    */
   isChained({ author, previous, previousDigest }: Block): boolean {
     return previous === 0 || equalBytes(this.#core.dag.get(previous, author)!.digest, previousDigest);
@@ -324,13 +345,19 @@ export class Signer {
     return lacking;
   }
 
-  #write(signed: SignedBlock, round: Round): void {
+  /** Makes this block the last one of its author that the member has signed. */
+  #remember({ author, digest, round }: Pick<SignedBlock, "author" | "digest" | "round">): SignedBlock {
+    const position = this.#append({ author, digest, round }, round);
+    return (this.#signed[author] = { author, digest, round, position, isDurable: false });
+  }
+
+  /** Appends the record of a signature, which the block log keeps until it deletes the round `keptUpTo`. */
+  #append({ author, digest, round }: Pick<SignedBlock, "author" | "digest" | "round">, keptUpTo: Round): number {
     const writer = new Writer(64);
     writer.byte(SIGNED_RECORD);
-    writer.byte(signed.author);
-    writer.varint(signed.round);
-    writer.raw(signed.digest);
-    this.#blockLog.append(round, writer.finish());
-    this.#signed[signed.author] = signed;
+    writer.byte(author);
+    writer.varint(round);
+    writer.raw(digest);
+    return this.#blockLog.append(keptUpTo, writer.finish());
   }
 }

@@ -1,9 +1,11 @@
 // Adds each block to the DAG as soon as its parents are there, and tracks missing blocks. No other code adds a block to
 // the DAG. Own blocks are never dropped for lack of room, because no other member may have them.
+
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
 import type { Block } from "./block.ts";
 import type { Dag } from "./dag.ts";
 import { hasMember } from "./mask.ts";
+import { hasParentQuorum, repeatsVotes } from "./rules.ts";
 
 /** Limit for the bytes of pending blocks. Above it, blocks are dropped and fetched again later. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
@@ -65,7 +67,7 @@ export class BlockManager {
     return false;
   }
 
-  /** Whether the block is an own one from the log. */
+  /** Whether the block is an own one from the block log. */
   mustKeep({ author, position }: Block): boolean {
     return author === this.#self && position >= 0;
   }
@@ -73,7 +75,7 @@ export class BlockManager {
   /** Accepts the block and the pending blocks that it completes. If a parent is missing, the block becomes pending. */
   offer(block: Block, from: AuthorIndex): void {
     if (!this.admits(block, from)) return;
-    this.#place(block, from);
+    this.#acceptIfComplete(block, from);
     if (this.#waiting.size > 0) this.#wake(keyOf(block.round, block.author));
   }
 
@@ -105,13 +107,19 @@ export class BlockManager {
         const childKey = keyOf(child.round, child.author);
         this.#waitingKeys.delete(childKey);
         this.#waitingBytes -= child.size;
-        if (this.#place(child, child.author)) keys.push(childKey);
+        if (this.#acceptIfComplete(child, child.author)) keys.push(childKey);
       }
     }
   }
 
-  /** Accepts the block if its parents are in the DAG. Returns whether the block was accepted. */
-  #place(block: Block, from: AuthorIndex): boolean {
+  /**
+   * Accepts the block if each of its parents is in the DAG or below the horizon (safety.md, rule 3). Otherwise the block waits.
+   * Returns whether the block was accepted.
+   *
+   * So the DAG has the whole history of each of its blocks, as far as a later commit can order it. With a missing parent, two
+   * replicas would find different blocks and different votes in the history of the same anchor.
+   */
+  #acceptIfComplete(block: Block, from: AuthorIndex): boolean {
     const { author, round, strongParents } = block;
     const horizon = this.#events.horizon();
     const parents: Block[] = [];
@@ -158,15 +166,11 @@ export class BlockManager {
     if (!this.missing.has(key) && !this.#waitingKeys.has(key)) this.missing.set(key, { round, author, holder });
   }
 
-  /** Whether the block has a parent quorum, and references all blocks that its author voted for in the round before. */
+  /** Whether the block keeps those rules of `rules.ts` that its header and its author's previous block show. */
   isValid(block: Block): boolean {
-    const { stakes, thresholds } = this.#committee;
-    if (block.round === 1) return true;
-    let stake = 0;
-    for (const [member, own] of stakes.entries()) if (hasMember(block.strongParents, member)) stake += own;
-    if (stake < thresholds.quorum) return false;
+    if (!hasParentQuorum(block, this.#committee)) return false;
     if (block.previous !== block.round - 1 || block.recovered) return true;
     const before = this.#dag.get(block.previous, block.author);
-    return before === undefined || before.sameRoundVotes.every((word, at) => (word & ~block.strongParents[at]!) === 0);
+    return before === undefined || repeatsVotes(before, block);
   }
 }

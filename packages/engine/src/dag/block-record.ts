@@ -1,8 +1,8 @@
-// The records of blocks in the log. A record is one block, or several blocks with the same certificate:
+// The records of blocks in the block log. A record is one block, or several blocks with the same certificate:
 //
 //   kind 1 · size and certificate · for each block: size and content
 //
-// A record needs no other one, so the log may begin or end at any record.
+// A record needs no other one, so the block log may begin or end at any record.
 
 import { equalBytes, Reader, Writer } from "@quorate/core";
 import { BLOCK_KIND } from "../frame-kinds.ts";

@@ -1,4 +1,4 @@
-// A block and its bytes. The same bytes are the log record and the frame that other members receive.
+// A block and its bytes. The same bytes are the block log record and the frame that other members receive.
 //
 //   kind 1 · flags 1 · author 1 · weak parents 1 · epoch 4 · round 4 · previous 4 · time 8 · commands 4 · ahead 6
 //   · mask of parents in the round before · mask of votes in the same round · weak parents (author 1, round 4)
@@ -51,10 +51,10 @@ export class Block implements CommittedBlock {
   readonly strongParents: Mask;
   /** Authors whose block of this round the author had accepted, the author itself included. */
   readonly sameRoundVotes: Mask;
-  /** Undefined after the bytes were released; the log still has them at `position`. */
+  /** Undefined after the bytes were released; the block log still has them at `position`. */
   bytes: Uint8Array | undefined;
   readonly size: number;
-  /** Position in the local log; -1 until it is appended. */
+  /** Position in the local block log; -1 until it is appended. */
   position = -1;
   tickets: readonly Ticket[] | undefined;
 

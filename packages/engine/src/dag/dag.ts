@@ -6,6 +6,8 @@ import { addMember, hasMember } from "./mask.ts";
 export const UNDECIDED = 0;
 export const COMMIT = 1;
 export const SKIP = 2;
+/** What this replica knows about a slot. */
+export type Decision = typeof UNDECIDED | typeof COMMIT | typeof SKIP;
 
 /** The blocks and decisions of one round. */
 export class RoundState {
@@ -83,11 +85,11 @@ export class Dag {
     return blocks;
   }
 
-  /** Adds a block and counts its votes. */
+  /** Adds a block. Counts its references and the blocks that it lists as votes, and each member once for each block. */
   add(block: Block, parents: readonly Block[]): void {
     const { author, round } = block;
     const state = this.#stateOf(round);
-    invariant(state.blocks[author] === undefined, () => `member ${author} has two blocks in round ${round}`);
+    invariant(state.blocks[author] === undefined, () => `rule 1: member ${author} has two blocks in round ${round}`);
     block.parents = parents;
     state.blocks[author] = block;
     state.stake += this.#stakes[author]!;
@@ -154,7 +156,7 @@ export class Dag {
   }
 
   /**
-   * Drops the bytes of the oldest blocks below a round while there are more than `bytesMax`. The log still has them.
+   * Drops the bytes of the oldest blocks below a round while there are more than `bytesMax`. The block log still has them.
    * Own blocks outside the committed history keep their bytes for a restore, because no other member may have them.
    */
   releaseBytes(below: Round, bytesMax: number, self: AuthorIndex): void {

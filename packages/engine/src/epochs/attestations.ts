@@ -48,6 +48,10 @@ export function suffices({ epoch }: EpochChain, signatures: Signatures): boolean
   return signedStake(epoch, signatures) > epoch.fault.byzantine;
 }
 
+/**
+ * Whether more than f stake of the newest epoch has signed the claim (safety.md, rule 25). One signer is then honest, and has applied
+ * these commits itself. A follower has no graph, so with less stake the Byzantine members could give it any commits.
+ */
 export function isProven(epochs: EpochChain, keys: Keys, claim: Claim, signatures: Signatures): boolean {
   const { epoch } = epochs;
   const statement = statementOf(keys, epochs.epochOf(claim.last), claim);

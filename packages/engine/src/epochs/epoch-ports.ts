@@ -1,4 +1,4 @@
-// The ports of one epoch's runtime. They turn author indexes into member numbers, and rounds into those of the shared log.
+// The ports of one epoch's runtime. They turn author indexes into member numbers, and rounds into those of the shared block log.
 
 import type { Epoch, EpochMember, Millis, Round } from "@quorate/core";
 import type { EngineCommit } from "../order/commit.ts";

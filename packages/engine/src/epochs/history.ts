@@ -265,6 +265,7 @@ export function decodeCommits<T extends Ticket>(
       payload: reader.sized(bytes.length),
       tickets: undefined,
     }));
+    if (index !== at) return undefined;
     commits.push({ epoch, index, time, digest, stateDigest, endsEpoch, blocks });
     hashes.push(keys.hash(bytes.subarray(start, reader.offset)));
   }

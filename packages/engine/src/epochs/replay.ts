@@ -1,7 +1,7 @@
-// Applies the log of a stopped replica to its state, without other members. It writes no record and sends no frame.
+// Applies the block log of a stopped replica to its state, without other members. It writes no record and sends no frame.
 //
-// A replica syncs its log for its own blocks, but not for the votes that decide them. So after a crash, the last blocks can be
-// undecided in the log although their commands were acknowledged. The replay applies them too.
+// A replica syncs its block log for its own blocks, but not for the votes that decide them. So after a crash, the last blocks can be
+// undecided in the block log although their commands were acknowledged. The replay applies them too.
 import {
   type CommitIndex,
   createCommittee,
@@ -31,7 +31,7 @@ export interface Replayed {
   readonly decided: CommitIndex;
   /** Number of the commands that were applied after it. */
   readonly undecided: number;
-  /** The log has commits or epochs that the certificates or the state do not reach. */
+  /** The block log has commits or epochs that the certificates or the state do not reach. */
   readonly hasUnread: boolean;
 }
 

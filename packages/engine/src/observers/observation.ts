@@ -39,7 +39,7 @@ export class Observation<T extends Ticket> {
   readonly #relay: Relay;
   /** Undefined unless the state names a key of this replica as an observer, also as a removed one. */
   self: Observer | undefined;
-  /** The state differs from that of the members. The divergence is final when the log has it. */
+  /** The state differs from that of the members. The divergence is final when the block log has it. */
   divergence: Divergence | undefined;
   #wasCurrent = false;
 

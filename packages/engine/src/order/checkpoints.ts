@@ -1,17 +1,19 @@
-// Checkpoints: the commits from which a restart continues.
+// Checkpoints: the commits from which a restart continues. A checkpoint is a record of the block log with the position of one commit
+// in the graph. A restart takes the newest checkpoint that its state includes, and derives the later commits from the blocks again.
 
 import { type CommitIndex, Reader, type Round, Writer } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { readPoint, writePoint } from "../messages.ts";
 import type { BlockLog, LogRecord } from "../ports.ts";
 import { CHECKPOINT_RECORD } from "../record-kinds.ts";
+import { type SyncedBlockLog } from "../synced-block-log.ts";
 import type { CommitPoint } from "./commit.ts";
 
 export interface Checkpoint {
   readonly point: CommitPoint;
   /** Newest own round at that time. */
   readonly ownRound: Round;
-  /** The horizon of the last snapshot that the replica restored. The log lacks blocks up to this round. */
+  /** The horizon of the last snapshot that the replica restored. The block log lacks blocks up to this round. */
   readonly gapRound: Round;
 }
 
@@ -34,8 +36,8 @@ export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint
 }
 
 /**
- * The oldest commit from which the log of an epoch can continue: a checkpoint whose blocks the log still has. It is 0 if the log has
- * all blocks of the epoch, and `Infinity` if the log has deleted all its checkpoints of the epoch.
+ * The oldest commit from which the block log of an epoch can continue: a checkpoint whose blocks the block log still has. It is 0 if the block log has
+ * all blocks of the epoch, and `Infinity` if the block log has deleted all its checkpoints of the epoch.
  */
 export function oldestResumable(
   records: readonly LogRecord[],
@@ -54,21 +56,22 @@ interface Kept {
   readonly index: CommitIndex;
   /** Blocks of this round and below are not needed to continue from this checkpoint. */
   readonly horizon: Round;
-  isDurable: boolean;
+  /** The position of its record. */
+  readonly position: number;
 }
 
 export class Checkpoints {
   readonly #core: EpochCore;
-  readonly #blockLog: BlockLog;
+  readonly #blockLog: SyncedBlockLog;
   #kept: Kept[] = [];
   #gapRound: Round = 0;
 
-  constructor(core: EpochCore, blockLog: BlockLog) {
+  constructor(core: EpochCore, blockLog: SyncedBlockLog) {
     this.#core = core;
     this.#blockLog = blockLog;
   }
 
-  /** The position from which the log has all blocks above a round; undefined if the log lacks any of them. */
+  /** The position from which the block log has all blocks above a round; undefined if the block log lacks any of them. */
   find(above: Round): number | undefined {
     return above < this.#gapRound ? undefined : this.#blockLog.find(above);
   }
@@ -78,33 +81,31 @@ export class Checkpoints {
     this.#gapRound = Math.max(0, round - this.#core.rules.gcDepth);
   }
 
-  /** Appends a checkpoint to the log. Call it after the commit is applied. */
+  /** Appends a checkpoint to the block log. Call it after the commit is applied. */
   write(point: CommitPoint): void {
     const horizon = Math.max(0, point.round - this.#core.rules.gcDepth);
-    this.#blockLog.append(
+    const position = this.#blockLog.append(
       horizon + 1,
       encodeCheckpoint({ point, ownRound: this.#core.own.round, gapRound: this.#gapRound }),
     );
-    this.#kept.push({ index: point.index, horizon, isDurable: false });
+    this.#kept.push({ index: point.index, horizon, position });
   }
 
-  /** Takes a checkpoint that the start found in the log. */
-  found({ gapRound, point: { index, round } }: Checkpoint): void {
+  /** Takes a checkpoint that the start found in the block log. */
+  found({ gapRound, point: { index, round } }: Checkpoint, position: number): void {
     this.#gapRound = gapRound;
-    this.#kept.push({ index, horizon: Math.max(0, round - this.#core.rules.gcDepth), isDurable: true });
+    this.#kept.push({ index, horizon: Math.max(0, round - this.#core.rules.gcDepth), position });
   }
 
-  /** Call it when a sync begins. Call the returned function when that sync ends. */
-  syncing(): () => void {
-    const written = this.#kept.filter(({ isDurable }) => !isDurable);
-    return () => {
-      for (const kept of written) kept.isDurable = true;
-    };
-  }
-
-  /** Lets the log delete the records before the newest durable checkpoint that the durable state includes. */
+  /**
+   * Lets the block log delete the records that no restart will need (safety.md, rule 17). `index` is the last commit on the disk.
+   *
+   * A restart can use a checkpoint only if both that record and a state with its commit have survived. If the block log deleted
+   * the blocks before any other checkpoint, a loss of power would leave a replica that cannot derive its commits, and that has
+   * forgotten its own last round and its signatures.
+   */
   stateDurable(index: CommitIndex): void {
-    const safe = this.#kept.findLastIndex((kept) => kept.isDurable && kept.index <= index);
+    const safe = this.#kept.findLastIndex((kept) => this.#blockLog.isDurable(kept.position) && kept.index <= index);
     if (safe < 0) return;
     this.#kept = this.#kept.slice(safe);
     this.#blockLog.forget(this.#kept[0]!.horizon);

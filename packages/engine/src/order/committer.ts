@@ -1,8 +1,10 @@
-// Makes commits from the DAG. It passes the slots in order. Each committed slot orders the unordered blocks in its history.
+// Makes commits from the DAG. The committer passes the slots in their order, and stops at the first one that is undecided. Each
+// committed slot orders the blocks in its history that no earlier commit has ordered.
 //
-// The same blocks give the same commits on every replica, in any order of arrival. Empty blocks make no commits. So the
-// slot of an empty block is passed without a decision, unless an older block is unordered.
-import { type Committee, fromHex, type Round } from "@quorate/core";
+// The same graph gives the same commits on every replica, in any order of arrival (safety.md, theorem 2). A block is *empty* if it
+// has neither commands nor a tick, and *unordered* if it is not empty, lies above the horizon, and is in no commit yet. The
+// *horizon* is `gcDepth` rounds below the first slot that is not passed.
+import { type Committee, fromHex, invariant, type Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import { COMMIT, type Dag, SKIP } from "../dag/dag.ts";
 import type { Origin, Rules } from "../options.ts";
@@ -75,11 +77,11 @@ export class Committer {
       }
       const block = state.blocks[author];
       if (block !== undefined && this.#decider.isCommitted(block)) this.#commit(block, commits);
-      else if (block?.isEmpty === true && !this.#hasUnorderedBelow(block.round)) this.#rank += 1;
+      else if (block !== undefined && this.#cannotOrderAnything(block)) this.#rank += 1;
       else {
         const decision = this.#decider.of(this.undecidedRound, author);
         if (decision === SKIP) this.#rank += 1;
-        else if (decision === COMMIT) this.#commit(block!, commits);
+        else if (decision === COMMIT) this.#commit(block, commits);
         else return;
       }
     }
@@ -127,15 +129,31 @@ export class Committer {
     return true;
   }
 
-  #hasUnorderedBelow(round: Round): boolean {
-    for (const block of this.unordered) if (block.round < round) return true;
-    return false;
+  /**
+   * Whether the slot of this block makes no commit, whatever the decision on it (safety.md, rule 8). Such a slot is passed without
+   * a decision. Otherwise an idle cluster would need two further rounds for each undecided slot, and these would have new slots.
+   *
+   * The DAG has the whole history of the block, and all of that history lies in lower rounds. So if the block is empty and no lower
+   * block is unordered, a replica that commits the slot finds nothing to order either. If a lower block is unordered, it may be in
+   * that history, and a replica that passed the slot would put that block into another commit than the other replicas do.
+   */
+  #cannotOrderAnything({ isEmpty, round }: Block): boolean {
+    if (!isEmpty) return false;
+    for (const block of this.unordered) if (block.round < round) return false;
+    return true;
   }
 
-  /** Passes the slot of a committed block. Makes a commit if the block's history has an unordered block. */
-  #commit(anchor: Block, commits: EngineCommit[]): void {
+  /**
+   * Passes the slot of a committed block, and makes a commit if its history has an unordered block (safety.md, rule 9).
+   *
+   * The commit depends only on the commit before it and on the history of this anchor. So the horizon is counted from the anchor's
+   * round, the blocks are sorted by their rounds and authors, and a slot without a commit leaves no trace. Anything that depends on
+   * the arrival of blocks would give replicas different commits.
+   */
+  #commit(anchor: Block | undefined, commits: EngineCommit[]): void {
+    invariant(anchor !== undefined, "rule 3: a committed block is missing from the DAG");
     this.#rank += 1;
-    if (anchor.isEmpty && !this.#hasUnorderedBelow(anchor.round)) return;
+    if (this.#cannotOrderAnything(anchor)) return;
     const horizon = anchor.round - this.#rules.gcDepth;
     const reached: Block[] = [];
     const within: Block[] = [];
@@ -181,8 +199,17 @@ export class Committer {
     const { round, author } = anchor;
     this.point = { index, round, author, time, digestHigh, digestLow, covering, credits, ownersChanged };
     commits.push(new EngineCommit(this.point, blocks, round > this.#rules.epochRounds));
-    if (!ownersChanged) return;
-    // The remaining slots of the anchor's round are dropped. All later rounds are decided again with the new owners.
+    if (ownersChanged) this.#changeOwners(round);
+  }
+
+  /**
+   * Continues with the new owners of the slots in the round after the anchor (safety.md, rule 10).
+   *
+   * The owners follow from the commits, so all replicas change them at the same slot. But each replica has looked ahead by another
+   * number of rounds, and its indirect decisions there used anchors of the old owners. A replica that kept such a decision could
+   * differ from one that decides the same slot only now. Blocks and votes do not depend on the owners, so they stay valid.
+   */
+  #changeOwners(round: Round): void {
     this.undecidedRound = round + 1;
     this.#rank = 0;
     this.#decider.reset(round);

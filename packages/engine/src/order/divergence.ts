@@ -2,7 +2,7 @@
 // also covers the log and all replies so far.
 //
 // All replicas take a digest after the first commit of each interval of log time, and after the last commit when the cluster falls
-// idle. Keep-alives carry the newest digest. A divergence is a record of the log, so a restart does not forget it.
+// idle. Keep-alives carry the newest digest. A divergence is a record of the block log, so a restart does not forget it.
 
 import {
   type AuthorIndex,
@@ -53,7 +53,7 @@ interface Peer {
 
 const NO_REPORT: Report = { index: 0, digest: "" };
 
-/** The divergence that a log with these records holds. */
+/** The divergence that a block log with these records holds. */
 export function divergenceIn(records: Iterable<LogRecord>): Divergence | undefined {
   let divergence: Divergence | undefined;
   for (const { bytes } of records) if (bytes[0] === DIVERGENCE_RECORD) divergence = decodeDivergence(bytes);
@@ -125,7 +125,7 @@ export class Comparison {
     return this.divergence !== undefined || this.#contestedAt < Number.POSITIVE_INFINITY;
   }
 
-  /** Takes a divergence that the start found in the log. */
+  /** Takes a divergence that the start found in the block log. */
   found(bytes: Uint8Array): void {
     this.divergence = decodeDivergence(bytes);
     for (const peer of this.#peers) peer.differsFrom = 0;
@@ -133,7 +133,7 @@ export class Comparison {
   }
 
   /**
-   * Call it after the log is read. The first keep-alives then carry a digest, so an idle cluster compares before it
+   * Call it after the block log is read. The first keep-alives then carry a digest, so an idle cluster compares before it
    * serves.
    */
   started(): void {
@@ -196,7 +196,7 @@ export class Comparison {
     return committee.stakes[self]! + stakeOf(this.#peers, (peer) => peer.differsFrom === 0 && peer.agreedAt >= from);
   }
 
-  /** Repeats the divergence after a checkpoint, because the log deletes older records. */
+  /** Repeats the divergence after a checkpoint, because the block log deletes older records. */
   keep(): void {
     if (this.divergence !== undefined) this.#write();
   }
@@ -225,7 +225,7 @@ export class Comparison {
     }
   }
 
-  /** A member can change its position twice for each own digest, so it cannot fill the log with divergences. */
+  /** A member can change its position twice for each own digest, so it cannot fill the block log with divergences. */
   #compare(peer: Peer, { digest, index }: Report): void {
     const own = this.#digests.get(index);
     if (own === undefined || index <= peer.agreedAt || index < peer.differsFrom) return;

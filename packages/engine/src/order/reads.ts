@@ -1,12 +1,17 @@
-// Linearizable reads without a write to the log.
+// Linearizable reads without a write to the log (safety.md, rule 21 and theorem 3).
 //
-// Every read quorum has a member that has seen each acknowledged write. The write is in the history of that member's
-// newest block, or of a block of the same round that it votes for. So a barrier asks a read quorum for its newest
-// rounds. It then waits until these blocks have arrived, and all unordered blocks in their histories are applied.
+// A read must see each commit that any replica made before the read began. Such a commit goes back to a block Z for which a quorum
+// has voted: Z is its anchor, or a later anchor that has this one in its history. So all blocks of the commit are in the history of Z.
 //
-// A Byzantine member can report a block that no commit will order. So each answer is checked separately, and any
-// answers with enough stake pass the barrier.
-import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
+// A *barrier* asks the members for the round of their newest block, after the read has begun. A *read quorum* of answers includes an
+// honest member that has voted for Z. That member's newest block has Z in its history, unless it is the very block that cast the vote
+// within the round of Z. Then it only lists Z. So the barrier waits for each answer until the named block and the blocks that it
+// lists have arrived, and until this replica has ordered all unordered blocks in their histories. All replicas make the same commits,
+// so this replica has then made the commit in question. When its state includes that commit, it answers from that state.
+//
+// A Byzantine member can name a block that does not exist, or that no commit will order. So each answer is checked separately, and
+// any answers of a read quorum pass the barrier.
+import { type AuthorIndex, type CommitIndex, invariant, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { Block } from "../dag/block.ts";
 import { hasMember } from "../dag/mask.ts";
@@ -43,6 +48,8 @@ export class Reads {
   #lastId = 0;
   /** Reads whose barrier is passed, in their order. */
   #passed: Read[] = [];
+  /** The newest commit that one of those barriers has demanded. */
+  #passedCommit: CommitIndex = 0;
 
   constructor(core: EpochCore, send: (to: AuthorIndex, message: Message) => void) {
     this.#core = core;
@@ -88,10 +95,14 @@ export class Reads {
         (barrier) => this.#isOrdered(barrier) && applied !== undefined && applied >= barrier.commit!,
       );
       if (passed.length > 0) this.#barriers = this.#barriers.filter((barrier) => !passed.includes(barrier));
-      for (const { reads } of passed) for (const read of reads) this.#passed.push(read);
+      for (const { commit, reads } of passed) {
+        this.#passedCommit = Math.max(this.#passedCommit, commit!);
+        for (const read of reads) this.#passed.push(read);
+      }
       for (const barrier of this.#barriers) if (barrier.resendAt <= now) this.#ask(barrier, now);
     }
     if (applied === undefined) return;
+    invariant(applied >= this.#passedCommit, "rule 21: a read is answered from a state before its barrier");
     // Remove each read before its answer, so that the queue does not keep replies in memory.
     while (this.#passed.length > 0 && loop.now() < now + ANSWER_MS_MAX) this.#passed.shift()!.ready();
   }
@@ -137,6 +148,11 @@ export class Reads {
         this.#send(member, { kind: FRONTIER_REQUEST, id: barrier.id });
   }
 
+  /**
+   * Whether the answers of a read quorum each have nothing left to order (safety.md, rule 21). If so, sets the commit that the state
+   * must include. With fewer answers, all of them could come from members that have not voted for an acknowledged write. A block
+   * below the horizon counts as ordered, because this replica has passed each slot that could order it.
+   */
   #isOrdered(barrier: Barrier): boolean {
     if (barrier.commit !== undefined) return true;
     const { committee, dag, committer } = this.#core;
@@ -161,6 +177,7 @@ export class Reads {
     return committer.unordered.filter((block) => dag.isReached(block));
   }
 
+  /** The blocks of the same round that this block lists. They may be committed although no block references them yet. */
   #votedFor({ round, sameRoundVotes }: Block): readonly Block[] {
     const { committee, dag } = this.#core;
     return committee.members.flatMap((_, member) =>

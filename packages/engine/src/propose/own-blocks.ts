@@ -18,7 +18,7 @@ import type { PayloadSource } from "./submissions.ts";
 export type Chain =
   /** The next block follows the newest one. */
   | { readonly kind: "intact" }
-  /** The log may lack own blocks. The member makes and signs no block. */
+  /** The block log may lack own blocks. The member makes and signs no block. */
   | { readonly kind: "unknown" }
   /** The next block carries the flag `recovered`, and has at least this round. */
   | { readonly kind: "broken"; readonly roundMin: Round };
@@ -95,14 +95,14 @@ export class OwnBlocks {
 
   readonly #isWithdrawn = (block: Block): boolean => this.#withdrawn.some(({ round }) => round === block.round);
 
-  /** Whether another member has an own block that the log lacks, and no recovery has begun yet. */
+  /** Whether another member has an own block that the block log lacks, and no recovery has begun yet. */
   get isLogShort(): boolean {
     return this.#isLogShort;
   }
 
   /** Adds a new own block. The chain is then intact. */
   made(block: Block): void {
-    invariant(block.round > this.#round, "own rounds must increase");
+    invariant(block.round > this.#round, "rule 1: the rounds of own blocks must increase");
     this.#chain = INTACT;
     this.#round = block.round;
     this.#newest = block;
@@ -115,7 +115,7 @@ export class OwnBlocks {
     const later = this.#written.findIndex(({ round }) => round > upTo);
     const durable = this.#written.splice(0, later < 0 ? this.#written.length : later);
     // In Byzantine mode, other members may get the certificate first, and count on the block before this member does.
-    this.#durableRound = durable.at(-1)?.round ?? this.#durableRound;
+    this.#durableRound = Math.max(this.#durableRound, durable.at(-1)?.round ?? 0);
     return durable;
   }
 
@@ -124,7 +124,7 @@ export class OwnBlocks {
     if (this.#chain.kind === "intact") this.#proposed = block;
   }
 
-  /** Records that an own block of this round exists, for example in the log of an earlier start. */
+  /** Records that an own block of this round exists, for example in the block log of an earlier start. */
   found(round: Round, block?: Block): void {
     this.#durableRound = Math.max(this.#durableRound, round);
     if (round < this.#round) return;
@@ -132,7 +132,7 @@ export class OwnBlocks {
     this.#newest = block ?? this.#newest;
   }
 
-  /** Call it after the log is read. If the newest block is a proposal, it waits for its certificate again. */
+  /** Call it after the block log is read. If the newest block is a proposal, it waits for its certificate again. */
   resume(): void {
     const newest = this.#newest;
     if (newest?.round === this.#round && isProposal(newest.bytes!)) this.propose(newest);
@@ -145,7 +145,7 @@ export class OwnBlocks {
       this.#isLogShort = true;
   }
 
-  /** An own block entered the DAG: after its sync or its certificate, from the log, or from another member. */
+  /** An own block entered the DAG: after its sync or its certificate, from the block log, or from another member. */
   accepted(block: Block): void {
     if (block.round === this.#proposed?.round) this.#proposed = undefined;
     if (this.#isWithdrawn(block)) this.#trace("withdrawn-certified", { round: block.round });
@@ -161,7 +161,7 @@ export class OwnBlocks {
     this.found(block.round, block);
   }
 
-  /** Call it when the log may lack own blocks. */
+  /** Call it when the block log may lack own blocks. */
   becomeUnknown(): void {
     this.#chain = { kind: "unknown" };
     this.#isLogShort = false;
@@ -187,7 +187,7 @@ export class OwnBlocks {
   }
 
   /**
-   * Call it after the commit log has advanced. Resubmits or fails the commands of blocks that were not ordered in time.
+   * Call it after the committer has advanced. Resubmits or fails the commands of blocks that were not ordered in time.
    */
   advanced(horizon: Round, now: Millis): void {
     this.submitAgain(horizon);

@@ -1,7 +1,7 @@
-// Sends blocks that other members ask for: from memory, or from the log.
+// Sends blocks that other members ask for: from memory, or from the block log.
 //
-// Each member has one queue of limited size, at most one read of the log at a time, and a budget of bytes.
-import type { AuthorIndex, BlockRef, Millis, Round } from "@quorate/core";
+// Each member has one queue of limited size, at most one read of the block log at a time, and a budget of bytes.
+import { type AuthorIndex, type BlockRef, invariant, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { Block, isProposal, readWord, withoutSignatures } from "../dag/block.ts";
 import { blocksIn } from "../dag/block-record.ts";
@@ -38,7 +38,7 @@ interface AnswersOptions {
   readonly checkpoints: Checkpoints;
   /** Bytes of one part of an answer. */
   readonly bytesMax: number;
-  /** Called after each read of the log: `run` can then serve the next request. */
+  /** Called after each read of the block log: `run` can then serve the next request. */
   readDone(): void;
 }
 
@@ -207,7 +207,7 @@ export class Answers {
       const isWanted = (bytes: Uint8Array): boolean => {
         const author = bytes[2]!;
         const round = readWord(bytes, 8);
-        // Own blocks that are not durable are in the log already, and must not be sent.
+        // Own blocks that are not durable are in the block log already, and must not be sent.
         return round > rounds[author]! && (author !== self || round <= own.durableRound) && !isProposal(bytes);
       };
       const blocks: Block[] = [];
@@ -255,7 +255,7 @@ export class Answers {
     if (bytes !== undefined) this.#sendFrame(to, bytes);
     else
       this.#read(to, position, 1, ([record]) => {
-        // If the log has deleted the block meanwhile, it returns a later record.
+        // If the block log has deleted the block meanwhile, it returns a later record.
         if (record?.position !== position) return;
         for (const each of blocksIn(record.bytes))
           if (each[2] === author && readWord(each, 8) === round) this.#sendFrame(to, each);
@@ -264,6 +264,11 @@ export class Answers {
   }
 
   #sendFrame(to: AuthorIndex, frame: Uint8Array): void {
+    const { own, self } = this.#core;
+    invariant(
+      frame[2] !== self || readWord(frame, 8) <= own.durableRound,
+      "rule 15: an own block leaves before it is durable",
+    );
     this.#charge(to, frame.length);
     this.#ports.links.send(to, "bulk", frame);
   }

@@ -5,7 +5,7 @@ import type { Tuning } from "../options.ts";
 import type { Tracer } from "../trace-events.ts";
 
 /**
- * - `bytes`: bytes of blocks that are read from the log or sent for the member.
+ * - `bytes`: bytes of blocks that are read from the block log or sent for the member.
  * - `certificates`: certificates from the member that were checked, and whose blocks were not kept.
  */
 export type Resource = "bytes" | "certificates";

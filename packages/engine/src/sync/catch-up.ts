@@ -1,5 +1,5 @@
 // Fetches all blocks of many rounds from another member: after a restart, a partition or a lost frame. One member is asked at a
-// time. It sends from memory, or from its log. If no member's log goes back far enough, a snapshot of the state is needed.
+// time. It sends from memory, or from its block log. If no member's block log goes back far enough, a snapshot of the state is needed.
 import { type AuthorIndex, type CommitIndex, honestStake, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { WANT } from "../frame-kinds.ts";
@@ -12,7 +12,7 @@ const TURN_MS = 10_000;
 /**
  * In Byzantine mode a source is interrupted after this time, unless the DAG grows at the rate below. Otherwise a source could fill
  * each of its turns with useless blocks, and the quorum may be waiting for this member. An honest source may first have to read a
- * long part of its log that this member has already. So an interrupted turn continues at the same position after the other sources.
+ * long part of its block log that this member has already. So an interrupted turn continues at the same position after the other sources.
  */
 const UNEARNED_MS = 1000;
 const BYTES_PER_MS = 100;
@@ -41,16 +41,18 @@ export class CatchUp {
   /** A member may have more blocks. While this is false, iterations skip the comparison. */
   #isBehind = false;
   #source: AuthorIndex | undefined;
-  /** The position at which the source continues in its log; 0 for the first needed block. */
+  /** The position at which the source continues in its block log; 0 for the first needed block. */
   #position = 0;
   #asked: readonly Round[] = [];
   #askedAt: Millis = 0;
   #heardAt: Millis = 0;
   #parts = 1;
   /** When the turn of the source began or continued, `acceptedBytes` of the core at that time, and when the turn ends. */
-  #iterate = { at: 0, bytes: 0, endsAt: 0 };
-  /** By source: the rest of its interrupted turn. */
-  readonly #interrupted = new Map<AuthorIndex, { readonly position: number; readonly leftMs: Millis }>();
+  #turn = { at: 0, bytes: 0, endsAt: 0 };
+  /** By source: where its next turn continues, and the time that this turn has. */
+  readonly #interrupted = new Map<AuthorIndex, { position: number; readonly leftMs: Millis }>();
+  /** By source: the number of its turns that have ended in the middle of an answer, since this replica was last up to date. */
+  readonly #unfinishedTurns = new Map<AuthorIndex, number>();
   #lastSource = -1;
   /** Members that answered `GONE` since the last restore, with the own commit index and their round at that time. */
   readonly #forgotten = new Map<AuthorIndex, { readonly index: CommitIndex; readonly round: Round }>();
@@ -120,10 +122,17 @@ export class CatchUp {
     }
   }
 
+  /** Takes a `SYNC_DONE` that arrives after the turn of its sender. Otherwise a slow source would repeat the same part in each turn. */
+  endedLate(from: AuthorIndex, outcome: Outcome, position: number): void {
+    const interrupted = this.#interrupted.get(from);
+    if (interrupted !== undefined && outcome === MORE) interrupted.position = Math.max(interrupted.position, position);
+  }
+
   /** Call it after a restore. The `keepers` keep the blocks since the snapshot until `replayUntil`. */
   restored(replayUntil: Millis, keepers: readonly AuthorIndex[]): void {
     this.#forgotten.clear();
     this.#interrupted.clear();
+    this.#unfinishedTurns.clear();
     this.#keepers = keepers;
     this.#replayUntil = replayUntil;
   }
@@ -168,6 +177,7 @@ export class CatchUp {
       this.#isBehind = source !== undefined;
       if (source === undefined) {
         this.#interrupted.clear();
+        this.#unfinishedTurns.clear();
         return;
       }
       if (now < this.#pauseUntil) {
@@ -177,16 +187,29 @@ export class CatchUp {
       const { leftMs, position } = this.#interrupted.get(source) ?? { leftMs: TURN_MS, position: 0 };
       this.#interrupted.delete(source);
       this.#position = position;
-      this.#iterate = { at: now, bytes: this.#core.acceptedBytes, endsAt: now + leftMs };
+      this.#turn = { at: now, bytes: this.#core.acceptedBytes, endsAt: now + leftMs };
       this.#ask(source, now);
     }
     this.wakeAt = this.#dueAt;
   }
 
   #leaveSource(source: AuthorIndex, now: Millis): void {
-    const { endsAt } = this.#iterate;
+    const { endsAt } = this.#turn;
     if (now < Math.min(this.#heardAt + TIMEOUT_MS, endsAt)) this.interrupt(source, endsAt - now);
+    else if (this.continuesAnswer(source)) this.interrupt(source, TURN_MS);
     this.#source = undefined;
+  }
+
+  /**
+   * Whether the next turn of the source continues its unfinished answer.
+   *
+   * A new answer repairs a gap, and shows whether the source has deleted the needed blocks. But the source may have to read more than
+   * a turn's worth of known blocks before the first useful one. So it begins a new answer after 1, 2, 4 and 8 turns, and so on.
+   */
+  continuesAnswer(source: AuthorIndex): boolean {
+    const turns = (this.#unfinishedTurns.get(source) ?? 0) + 1;
+    this.#unfinishedTurns.set(source, turns);
+    return !Number.isInteger(Math.log2(turns));
   }
 
   interrupt(source: AuthorIndex, leftMs: Millis): void {
@@ -195,14 +218,12 @@ export class CatchUp {
 
   /** When the replica leaves the source, unless more blocks arrive. */
   get #dueAt(): Millis {
-    return Math.min(this.#heardAt + TIMEOUT_MS, this.#iterate.endsAt, this.#iterate.at + this.earnedMs);
+    return Math.min(this.#heardAt + TIMEOUT_MS, this.#turn.endsAt, this.#turn.at + this.earnedMs);
   }
 
   get earnedMs(): Millis {
     const { acceptedBytes, committee } = this.#core;
-    return committee.fault.byzantine === 0
-      ? TURN_MS
-      : UNEARNED_MS + (acceptedBytes - this.#iterate.bytes) / BYTES_PER_MS;
+    return committee.fault.byzantine === 0 ? TURN_MS : UNEARNED_MS + (acceptedBytes - this.#turn.bytes) / BYTES_PER_MS;
   }
 
   #ask(member: AuthorIndex, now: Millis): void {

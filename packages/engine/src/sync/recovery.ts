@@ -1,31 +1,20 @@
-// Recovery after a lost disk. The replica does not know which blocks it made, so it makes no block until it has found a
-// round that is certainly unused.
+// Recovery after a lost disk (safety.md, rules 18 and 19). The member does not know which blocks it made and signed, and other replicas
+// may have counted their votes. So it makes no block until it has found a round in which it cannot contradict them. It also answers no
+// read barrier and no other recovery until its first new block is durable.
 //
 //   none ──► asking ──► rejoining ──► writing ──► none
 //              ▲            │
 //              └─ restart ──┘
 //
-// The log has one record at the start of `asking`, and one directly after the first new block. Only these records show
-// a restart whether the recovery has ended. Blocks do not, because the replica also fetches old own blocks with the
-// flag `recovered`.
-//
-// Let x be the round of the replica's last block, and M the highest round of a replier's own block. That block had a
-// parent quorum in round x - 1, and at least one replier was in that quorum. So x is at most M + 1, and round M + 2 is
-// unused.
-//
-// The replica also skips round M + 2. Its block of round x may get votes after the replies, and be committed. A block
-// of round x + 1 would have to vote for that block, which the replica lacks. In Byzantine mode, the signers of that
-// block also require the gap.
-//
-// In Byzantine mode, the replica skips one more round. It cannot sign some proposals up to round M + 2. Their authors
-// withdraw them, and then need a parent quorum in round M + 3.
+// The block log has one record at the start of `asking`, and one directly after the first new block. Only these records show a restart
+// whether the recovery has ended. Blocks do not, because the member also fetches old own blocks with the flag `recovered`.
 
 import type { AuthorIndex, Millis, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { RECOVERY_REQUEST } from "../frame-kinds.ts";
 import { type Message } from "../messages.ts";
-import type { BlockLog } from "../ports.ts";
 import { RECOVERY_RECORD } from "../record-kinds.ts";
+import { type SyncedBlockLog } from "../synced-block-log.ts";
 
 /** The second byte of a record of the recovery. */
 const BEGUN = 1;
@@ -48,18 +37,40 @@ type State =
 const RESEND_MS = 200;
 /** Another member's request expires after this time. */
 const REQUEST_MS = 5 * RESEND_MS;
-/** Rounds between the newest block of a member that replied and the first block after a lost disk. */
-const MARGIN = 3;
-const BYZANTINE_MARGIN = 4;
+
+/**
+ * The highest round in which a member can have made or signed a block before it lost its disk (safety.md, rule 19). `highest` is the
+ * highest round that a read quorum of other members has named for its own blocks since the loss.
+ *
+ * A block of round x references a quorum of round x − 1, whose blocks were durable at their authors. That quorum shares an honest
+ * member with the read quorum, and that member has named at least x − 1. So x is at most `highest` + 1.
+ */
+const lastUsedRound = (highest: Round): Round => highest + 1;
+
+/**
+ * The lowest round for the first block after a lost disk: three rounds above `highest` (safety.md, rule 19).
+ *
+ * The member may have a block in round `highest` + 1, so a second one there would be an equivocation. It must also leave out the round
+ * after it. The lost block may list other blocks of its round, and always votes for itself. It can still reach a replica, which then
+ * commits a slot with one of those votes. A block of the next round would have to repeat the votes (`repeatsVotes`), but the member
+ * does not know them. So that block could blame a committed slot, and let an anchor skip it. A block two rounds later casts no vote
+ * and no blame for those slots.
+ *
+ * In Byzantine mode the member leaves out one more round, for progress alone. It cannot sign some proposals up to round `highest` + 2.
+ * Their authors withdraw them, and then need a parent quorum in round `highest` + 3.
+ */
+const firstSafeRound = (highest: Round, isByzantine: boolean): Round => lastUsedRound(highest) + (isByzantine ? 3 : 2);
 
 export class Recovery {
   readonly #core: EpochCore;
-  readonly #blockLog: BlockLog;
+  readonly #blockLog: SyncedBlockLog;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #known: (lastRound: Round) => void;
   #state: State = { kind: "none" };
-  /** Whether the newest record of the recovery in the log is `BEGUN`. */
+  /** Whether the newest record of the recovery in the block log is `BEGUN`. */
   #isBegunInLog = false;
+  /** The position of the newest record of the recovery that this process has appended. */
+  #position = 0;
   #askAt: Millis = 0;
   /** By member: when its request for rounds expires. */
   readonly #requests = new Map<AuthorIndex, Millis>();
@@ -69,7 +80,7 @@ export class Recovery {
   /** `known` is called with the highest round that this member can have taken part in. */
   constructor(
     core: EpochCore,
-    blockLog: BlockLog,
+    blockLog: SyncedBlockLog,
     send: (to: AuthorIndex, message: Message) => void,
     known: (lastRound: Round) => void,
   ) {
@@ -84,6 +95,11 @@ export class Recovery {
     return this.#state.kind !== "none" || this.#core.own.isLogShort;
   }
 
+  /** Whether a restart would find no recovery to continue. It serves an assertion, and so does not look at the state above. */
+  get isEndedOnDisk(): boolean {
+    return !this.#isBegunInLog && this.#blockLog.isDurable(this.#position);
+  }
+
   /** Whether another member needs rounds to end its recovery. */
   get areRoundsRequested(): boolean {
     return this.#requests.size > 0;
@@ -95,31 +111,31 @@ export class Recovery {
     return least;
   }
 
-  /** Begins a recovery, because the log may lack own blocks. */
+  /** Begins a recovery, because the block log may lack own blocks. */
   begin(): void {
     this.#write(BEGUN, 1);
     this.#becomeAsking();
     this.#core.trace("recovery-started", {});
   }
 
-  /** Takes a record of the recovery from the log. */
+  /** Takes a record of the recovery from the block log. */
   found(bytes: Uint8Array): void {
     this.#isBegunInLog = bytes[1] === BEGUN;
   }
 
-  /** Call it after the log is read. Continues a recovery that an earlier start did not end. */
+  /** Call it after the block log is read. Continues a recovery that an earlier start did not end. */
   resume(): void {
     if (this.isActive || !this.#isBegunInLog) return;
     this.#becomeAsking();
     this.#core.trace("recovery-resumed", {});
   }
 
-  /** Appends `BEGUN` again, because the log will delete the records up to this round. */
+  /** Appends `BEGUN` again, because the block log will delete the records up to this round. */
   keep(upTo: Round): void {
     if (this.#isBegunInLog) this.#write(BEGUN, upTo + 1);
   }
 
-  /** Call it after own blocks are appended to the log, and before their sync begins. */
+  /** Call it after own blocks are appended to the block log, and before their sync begins. */
   appended(): void {
     if (this.#state.kind === "rejoining" && this.#core.own.chain.kind === "intact") this.#becomeWriting();
   }
@@ -161,10 +177,10 @@ export class Recovery {
   }
 
   #becomeRejoining(highest: Round): void {
-    const round = highest + (this.#core.committee.fault.byzantine > 0 ? BYZANTINE_MARGIN : MARGIN);
+    const round = firstSafeRound(highest, this.#core.committee.fault.byzantine > 0);
     this.#state = { kind: "rejoining" };
     this.#askAt = 0;
-    this.#known(highest + 1);
+    this.#known(lastUsedRound(highest));
     this.#core.own.becomeBroken(round);
     this.#core.trace("recovery-rejoining", { round });
   }
@@ -182,10 +198,13 @@ export class Recovery {
 
   #write(state: typeof BEGUN | typeof ENDED, round: Round): void {
     this.#isBegunInLog = state === BEGUN;
-    this.#blockLog.append(round, Uint8Array.of(RECOVERY_RECORD, state));
+    this.#position = this.#blockLog.append(round, Uint8Array.of(RECOVERY_RECORD, state));
   }
 
-  /** The highest own round of the repliers; undefined until all blocks that enough repliers reported have arrived. */
+  /**
+   * The highest own round of the members that have replied; undefined until they form a read quorum. A reply counts only when the
+   * blocks that it names have arrived. Otherwise a Byzantine member could name a round that the cluster never reaches.
+   */
   #highestRound(replies: ReadonlyMap<AuthorIndex, Reply>): Round | undefined {
     const { committee, dag, committer } = this.#core;
     const isHere = (round: Round, author: AuthorIndex) => round <= Math.max(dag.headRound(author), committer.horizon);

@@ -71,7 +71,8 @@ interface Page {
   readonly askedAt: Millis;
   /** The hash of each answer. */
   readonly answers: Map<MemberNumber, string>;
-  firstAnswerAt?: Millis;
+  /** When the copy first needed this page. A new link does not change that time. */
+  neededAt?: Millis;
 }
 
 interface Source {
@@ -80,8 +81,6 @@ interface Source {
   /** The page that the source owes, and since when. */
   page: Page | undefined;
   pageAskedAt: Millis;
-  /** For how long the manifest has waited for this source, after another source had answered. */
-  delayMs: Millis;
   /** Bytes that may be requested at a time. It tends to twice the rate times the round trip. */
   window: number;
   /** The last and the shortest time for an answer. */
@@ -105,6 +104,9 @@ export class StateCopy {
   /** Chunks in order: first the open ones, then the listed ones. */
   readonly #open: Chunk[] = [];
   readonly #listed: Chunk[] = [];
+  /** The proven pages, and the time for which the copy has waited for them. */
+  #pages = 0;
+  #pagesMs: Millis = 0;
   #listedBytes = 0;
   #writtenBytes = 0;
   #fetchedBytes = 0;
@@ -146,7 +148,6 @@ export class StateCopy {
       number,
       requests: [],
       page: undefined,
-      delayMs: 0,
       window: this.options.chunkBytes,
       bytes: 0,
       lostAt: undefined,
@@ -160,11 +161,10 @@ export class StateCopy {
     if (source !== undefined) this.#drop(source, "snapshot-source-lost");
   }
 
-  /** Drops a source that has delayed the manifest by more than this time. Returns whether there was one. */
-  dropLaggard(delayMsMax: Millis): boolean {
-    const laggard = this.#sources.find(({ delayMs }) => delayMs > delayMsMax);
-    if (laggard !== undefined) this.#drop(laggard, "snapshot-source-lost");
-    return laggard !== undefined;
+  /** By how much the waits for the manifest exceed this time for each page so far, the present one included. */
+  manifestDelayMs(pageMs: Millis, now: Millis): Millis {
+    const neededAt = this.#page?.neededAt;
+    return neededAt === undefined ? 0 : this.#pagesMs + now - neededAt - (this.#pages + 1) * pageMs;
   }
 
   /** The copy waits for the link at most for as long as it has worked, because that work may be lost without the source. */
@@ -206,7 +206,10 @@ export class StateCopy {
     return "copying";
   }
 
-  /** Whether these bytes of a source are those of the manifest. */
+  /**
+   * Whether these bytes of a source are those of the manifest (safety.md, rule 25). The digest of the whole state would also show a
+   * false chunk, but only after this replica had parsed and stored it.
+   */
   isChunk(chunk: Pick<Chunk, "hash" | "size">, bytes: Uint8Array): boolean {
     return this.#matches(chunk, bytes);
   }
@@ -287,6 +290,7 @@ export class StateCopy {
   /** A page costs its source a scan. So the sources take turns, and only as many are asked as the proof needs. */
   #askForPage(page: Page, linked: readonly Source[], now: Millis): void {
     const { chunkBytes, target } = this.options;
+    page.neededAt ??= now;
     const isLate = this.#isDue(page.askedAt + PAGE_LATE_MS, now);
     for (const source of linked) {
       if (source.page !== undefined || page.answers.has(source.number)) continue;
@@ -311,9 +315,9 @@ export class StateCopy {
     if (page !== this.#page) return true;
     const hash = toHex(this.#ports.keys.hash(encodeFrame(answer)));
     page.answers.set(source.number, hash);
-    page.firstAnswerAt ??= now;
     if (!this.options.proves(sendersOf(page.answers, hash))) return true;
-    source.delayMs += now - page.firstAnswerAt;
+    this.#pages += 1;
+    this.#pagesMs += now - page.neededAt!;
     for (const other of this.#sources)
       if ((page.answers.get(other.number) ?? hash) !== hash) this.#drop(other, "snapshot-refused");
     let { from } = page;

@@ -19,6 +19,9 @@ const SILENCE_MS_MIN: Millis = 5000;
 const SILENCE_MS_MAX: Millis = 20_000;
 /** Byzantine sources could supply chunks slowly, or list them for ever. Each copy that takes too long doubles this limit. */
 const DOUBTFUL_MS: Millis = 10_000;
+/** The time for each page of a manifest that needs such sources, and the delay that all pages together may have. These double too. */
+const PAGE_MS: Millis = 1000;
+const MANIFEST_DELAY_MS: Millis = 5000;
 /** The pause after a copy that the machine has refused. The own disk may be full. */
 const PAUSE_MS: Millis = 1000;
 export const REPORT_EVERY_MS: Millis = 1000;
@@ -29,7 +32,7 @@ interface ReceiverPorts<T extends Ticket> extends SearchPorts, CopyPorts {
   readonly history: History<T>;
   readonly machine: SupervisedMachine<T>;
   readonly tuning: Tuning;
-  /** Makes the commit point of the claim durable in the log. `done` may run before this returns. */
+  /** Makes the commit point of the claim durable in the block log. `done` may run before this returns. */
   keepPoint(claim: Claim, done: () => void): void;
 }
 
@@ -47,7 +50,8 @@ export class StateReceiver<T extends Ticket> {
   #isSingle = false;
   /** Defined if all sources of the copy may be Byzantine: when their time is over. */
   #doubtfulUntil: Millis | undefined;
-  #doubtfulMs = DOUBTFUL_MS;
+  /** The factor for the limits of time. It doubles after each copy that took too long, because its sources may be honest and slow. */
+  #patience = 1;
   #lastSingle: MemberNumber = -1;
   /** Copies that have failed since the last complete one. */
   #failures = 0;
@@ -129,7 +133,7 @@ export class StateReceiver<T extends Ticket> {
       return undefined;
     }
     if (target.epoch === this.#ports.epochs.epoch) this.#search.askOthers();
-    const isLate = this.#point === undefined && this.isLate(copy, now);
+    const isLate = this.#point === undefined && (this.isLate(copy, now) || this.isManifestLate(copy, now));
     const progress = this.#advance(copy, isLate, now);
     if (progress === "syncing") return undefined;
     if (progress === "copying") {
@@ -137,7 +141,7 @@ export class StateReceiver<T extends Ticket> {
       this.wakeAt = Math.min(copy.wakeAt, this.#reportAt);
       return undefined;
     }
-    if (isLate) this.#doubtfulMs *= 2;
+    if (isLate) this.#patience *= 2;
     const { fetchedBytes, doneBytes } = copy.status(now);
     const facts = { commit: target.claim.last, doneBytes, fetchedBytes };
     this.#endCopy();
@@ -148,7 +152,7 @@ export class StateReceiver<T extends Ticket> {
       this.#search.end(copy.sources);
       this.#search.narrow();
       this.#failures = 0;
-      this.#doubtfulMs = DOUBTFUL_MS;
+      this.#patience = 1;
       this.#dropLeftover();
       this.stop(now);
       return { ...target, sources: copy.sources, tookMs };
@@ -156,7 +160,7 @@ export class StateReceiver<T extends Ticket> {
     this.#ports.trace("snapshot-abandoned", { ...facts, sources: copy.sources.join() });
     this.#search.end();
     this.#search.widen();
-    this.#search.suspect(target.sources.filter((member) => !copy.sources.includes(member)));
+    this.#search.failed(target);
     this.#failures += 1;
     // The restore may have lacked the space.
     if (progress === "complete") this.#dropLeftover();
@@ -166,7 +170,6 @@ export class StateReceiver<T extends Ticket> {
 
   #advance(copy: StateCopy, isLate: boolean, now: Millis): "copying" | "syncing" | "complete" | "stuck" {
     if (this.#point === undefined) {
-      this.#leaveLaggard(copy);
       const progress = isLate || (this.#isSingle && this.#search.hasHonestOffers) ? "stuck" : copy.run(now);
       const { claim } = copy.options.target;
       if (progress !== "complete" || claim.point.length === 0) return progress;
@@ -180,19 +183,20 @@ export class StateReceiver<T extends Ticket> {
   }
 
   /**
-   * If each page needs a source that may be Byzantine, that source can answer just before each time-out. The receiver gives it up
-   * if other members could prove another target. The limit then doubles, because the source may be honest and slow.
+   * Whether the copy must give up a manifest that depends on sources which may be Byzantine.
+   *
+   * Each page needs more than f stake. If the sources have at most 2f, their Byzantine members can hold up each page, by silence, by
+   * slow answers or by new links. The receiver cannot tell which source is to blame, so it limits the time for all of them together.
    */
-  #leaveLaggard(copy: StateCopy): void {
-    const { epoch } = copy.options.target;
-    const hasChoice = this.#search.hasHonestOffers && !this.#search.hasHonestProof(epoch, copy.sources);
-    if (hasChoice && copy.dropLaggard(this.#doubtfulMs / 2)) this.#doubtfulMs *= 2;
+  isManifestLate(copy: StateCopy, now: Millis): boolean {
+    if (this.#search.hasHonestProof(copy.options.target.epoch, copy.sources)) return false;
+    return copy.manifestDelayMs(this.#patience * PAGE_MS, now) > this.#patience * MANIFEST_DELAY_MS;
   }
 
   /** The newest epoch counts, because a source may have become Byzantine since the choice of the target. */
   isLate({ sources, startedAt }: StateCopy, now: Millis): boolean {
     if (this.#search.isHonest(this.#ports.epochs.epoch, sources)) this.#doubtfulUntil = undefined;
-    else this.#doubtfulUntil ??= now + Math.max(this.#doubtfulMs, now - startedAt);
+    else this.#doubtfulUntil ??= now + Math.max(this.#patience * DOUBTFUL_MS, now - startedAt);
     return now >= (this.#doubtfulUntil ?? Number.POSITIVE_INFINITY);
   }
 

@@ -96,7 +96,7 @@ interface Lease {
   /** The bytes that the source has read for the first time. */
   readBytes: number;
   resumptions: number;
-  /** The lease ends when the log has grown to this many bytes. */
+  /** The lease ends when the block log has grown to this many bytes. */
   logBytesMax: number;
   /** Undefined after the release. */
   opened: Opened | undefined;
@@ -129,7 +129,7 @@ export class StateSource<T extends Ticket> {
     readBytes: (peer) => (this.#isMember(peer) ? undefined : this.#leases.get(peer)?.readBytes),
     revoke: (peer) => this.#revoke(peer),
   });
-  /** The owner adds the size of each record that it appends to the log. */
+  /** The owner adds the size of each record that it appends to the block log. */
   logBytes = 0;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -143,7 +143,7 @@ export class StateSource<T extends Ticket> {
     return this.#waiting.size > 0;
   }
 
-  /** The log must keep the blocks after this commit. */
+  /** The block log must keep the blocks after this commit. */
   pinnedIndex(now: Millis): CommitIndex {
     this.#expire(now);
     let least = Number.POSITIVE_INFINITY;
@@ -227,7 +227,7 @@ export class StateSource<T extends Ticket> {
     }
   }
 
-  /** A member cannot use a state without its commit point. After a start, the point exists only when the runtime has read the log. */
+  /** A member cannot use a state without its commit point. After a start, the point exists only when the runtime has read the block log. */
   awaitsPoint(peer: MemberNumber): boolean {
     const { at, epochs, history } = this.#ports;
     return this.#isMember(peer) && history.index > epochs.epoch.start && at() === undefined;
@@ -409,7 +409,7 @@ export class StateSource<T extends Ticket> {
     const bytes = cursor.reader.read(from, size);
     if (size === 0 || cursor.reached === undefined || isBefore(from, cursor.reached)) return bytes;
     cursor.reached = cursor.reader.place;
-    // A large state takes long to copy, and the log grows meanwhile.
+    // A large state takes long to copy, and the block log grows meanwhile.
     lease.logBytesMax += bytes.length;
     lease.readBytes += bytes.length;
     extend(lease, now);

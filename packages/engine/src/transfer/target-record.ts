@@ -1,8 +1,8 @@
-// The record that keeps the commit point of a snapshot in the log.
+// The record that keeps the commit point of a snapshot in the block log.
 //
 // A replica can offer its state to a member only together with the commit point of that state. The state does not contain the
-// point, so a restart derives it from the log. A restored state is durable at once, before a runtime can write its checkpoint.
-// So the replica first makes the point durable in this record. Otherwise a crash in between would leave a state that its own log
+// point, so a restart derives it from the block log. A restored state is durable at once, before a runtime can write its checkpoint.
+// So the replica first makes the point durable in this record. Otherwise a crash in between would leave a state that its own block log
 // does not reach, and a cluster that needs this replica as a source could never commit again.
 
 import { type CommitIndex, concatBytes } from "@quorate/core";
@@ -13,7 +13,7 @@ import { TARGET_RECORD } from "../record-kinds.ts";
 
 export const encodeTargetRecord = ({ point }: Claim): Uint8Array => concatBytes([Uint8Array.of(TARGET_RECORD), point]);
 
-export const isTargetRecord = ({ bytes }: LogRecord): boolean => bytes[0] === TARGET_RECORD;
+const isTargetRecord = ({ bytes }: LogRecord): boolean => bytes[0] === TARGET_RECORD;
 
 /** The commit point of the state with this index, if that state is a snapshot. */
 export function restoredPoint(records: readonly LogRecord[], index: CommitIndex): EpochPoint | undefined {

@@ -1,28 +1,47 @@
+import { type Epoch } from "@quorate/core";
 import { expect, it } from "vitest";
 import { type Frame, STEP_MAX } from "../epochs/frames.ts";
+import { encodePoint } from "../epochs/history.ts";
 import { CHOICE, RELEASE, TARGET, TARGET_REQUEST } from "../frame-kinds.ts";
 import { type SearchPorts, TargetSearch } from "./target-search.ts";
 
 const [A, B, C] = [0, 1, 2];
 const NEED = { indexMin: 1, needsPoint: true };
+const POINT = {
+  round: 1,
+  author: 0,
+  time: 0,
+  digestHigh: 0,
+  digestLow: 0,
+  covering: [],
+  credits: [1, 1, 1, 1],
+  ownersChanged: false,
+};
 const BYTE = Uint8Array.of(1);
 
 /** Member 3 of four searches at the longest step. One member may be Byzantine. */
-function searchOf(suspects: readonly number[] = []) {
+function searchOf(...failed: (readonly number[])[]) {
   const members = [A, B, C, 3].map((number) => ({ number, stake: 1, publicKey: BYTE }));
+  const epoch = { epoch: 0, start: 0, members, fault: { crash: 0, byzantine: 1 } } as unknown as Epoch;
   const sent: (readonly [number, Frame])[] = [];
   const search = new TargetSearch({
-    certificates: { epoch: { epoch: 0, start: 0, members, fault: { crash: 0, byzantine: 1 } } },
+    epochs: { epoch },
     keys: { hash: (bytes: Uint8Array) => bytes, verify: () => true },
     trace() {},
     sources: () => [A, B, C],
     send: (to: number, frame: Frame) => sent.push([to, frame]),
   } as unknown as SearchPorts);
   for (let step = 1; step < STEP_MAX; step *= 2) search.widen();
-  if (suspects.length > 0) search.suspect(suspects);
+  for (const sources of failed) search.failed({ epoch, sources });
   search.run(0, NEED);
-  const offer = (from: number, last: number): boolean => {
-    const claim = { first: 0, last, bytes: 0, digest: "00", point: BYTE };
+  const offer = (from: number, last: number, pointIndex = last): boolean => {
+    const claim = {
+      first: 0,
+      last,
+      bytes: 0,
+      digest: "00",
+      point: encodePoint({ epoch: 0, point: { ...POINT, index: pointIndex } }),
+    };
     return search.received(from, { kind: TARGET, id: 1, claim, isHeld: false, signature: BYTE });
   };
   const kindsTo = (member: number) => sent.flatMap(([to, { kind }]) => (to === member ? kind : []));
@@ -39,8 +58,8 @@ it("a member that offers the chosen state later becomes a source, and one that p
   }
 });
 
-it("the search waits for a state that needs no suspect, although a suspect signs a newer one", () => {
-  const { offer, search } = searchOf([B]);
+it("the search waits for other signers, although those of a failed copy offer a newer state", () => {
+  const { offer, search } = searchOf([A, B]);
   for (const member of [A, B, C]) offer(member, member === C ? 10 : 11);
   expect(search.run(1, NEED)).toBeUndefined();
   for (const member of [A, C]) offer(member, 12);
@@ -48,11 +67,25 @@ it("the search waits for a state that needs no suspect, although a suspect signs
   expect(search.run(2, NEED)).toMatchObject({ claim: { last: 12 }, sources: [A, C] });
 });
 
-it("the search uses a suspect if the other members prove no state", () => {
-  const { offer, search } = searchOf([B]);
+it("the search uses the signers of a failed copy if no other members prove a state", () => {
+  const { offer, search } = searchOf([A, B]);
   for (const member of [A, B, C]) offer(member, member === C ? 10 : 11);
   expect(search.run(1, NEED)).toBeUndefined();
   expect(search.run(search.wakeAt, NEED)?.sources).toEqual([A, B]);
+});
+
+it("the search prefers the signers that have failed least often, if all have failed", () => {
+  const { offer, search } = searchOf([A, C], [A, B], [A, B]);
+  for (const member of [A, C]) offer(member, 12);
+  for (const member of [A, B]) offer(member, 13);
+  search.run(1, NEED);
+  expect(search.run(search.wakeAt, NEED)?.sources).toEqual([A, C]);
+});
+
+it("the search does not choose a state with the commit point of another commit", () => {
+  const { offer, search } = searchOf();
+  for (const member of [A, B, C]) offer(member, 12, 13);
+  expect(search.run(1, NEED)).toBeUndefined();
 });
 
 it("the search does not choose a state that its sources may close before the choice arrives", () => {

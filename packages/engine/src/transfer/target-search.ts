@@ -6,9 +6,9 @@
 // more than the offers that the others keep, the search doubles the step. At the longest step the request stays open, because
 // a Byzantine member could otherwise place each step between two requests.
 //
-// A Byzantine member can also sign a true state that only one honest member has offered, and then supply nothing. So the search
-// suspects each source that a failed copy has lost, and waits for a state that the other members prove. That is only a preference,
-// because an honest source can fail too.
+// A Byzantine member can also sign a true state that only one honest member has offered, and then spoil the copy in many ways. The
+// receiver often cannot tell which signer was to blame. So the search remembers the signers of each failed copy as a set, and waits
+// for a state whose signers have failed less often together. That is only a preference, because honest sources can fail too.
 import {
   type CommitIndex,
   concatBytes,
@@ -21,6 +21,7 @@ import {
 import { statementOf } from "../epochs/attestations.ts";
 import { type EpochChain, stakeOf } from "../epochs/epoch-chain.ts";
 import { type Claim, type Frame, type FrameOf, OFFERS_MAX, STEP_MAX, STEP_MIN } from "../epochs/frames.ts";
+import { pointOf } from "../epochs/history.ts";
 import { CHOICE, NO_TARGET, RELEASE, type TARGET, TARGET_REQUEST } from "../frame-kinds.ts";
 import type { Keys, SnapshotProblem } from "../supervisor-interface.ts";
 import type { Tracer } from "../trace-events.ts";
@@ -36,6 +37,8 @@ const FEW_SIGNERS_STEP = 4 * STEP_MIN;
 const CHECKS_MAX = 64;
 /** After this time without a target, the search reports the reason. */
 const PROBLEM_MS: Millis = 5000;
+/** The longest wait for other signers after failed copies. The members close their snapshots after 30 s without a request. */
+const GRACE_MS_MAX: Millis = 3 * STEP_MAX;
 
 export type Answer = FrameOf<typeof TARGET | typeof NO_TARGET>;
 
@@ -106,8 +109,8 @@ export class TargetSearch {
   #step = STEP_MIN;
   #pauseMs = PAUSE_MS_MIN;
   #beganAt: Millis = 0;
-  /** The sources that were lost by each failed copy since the last complete one. */
-  #suspects: (readonly MemberNumber[])[] = [];
+  /** The signers of each failed copy since the last complete one. */
+  #failed: (readonly MemberNumber[])[] = [];
   problem: SnapshotProblem | undefined;
   /** Asks for the state that the members still hold for this replica, of which it has a part. */
   resumes = false;
@@ -218,9 +221,9 @@ export class TargetSearch {
     if (isSettled !== true) answers?.delete(member);
   }
 
-  /** Records the sources that a failed copy has lost. Later searches prefer a state that the other members prove. */
-  suspect(members: readonly MemberNumber[]): void {
-    this.#suspects.push(members);
+  /** Records the signers of a failed copy. If they had more than 2f stake, an honest one has failed, and the set tells nothing. */
+  failed({ epoch, sources }: Pick<Target, "epoch" | "sources">): void {
+    if (!this.hasHonestProof(epoch, sources)) this.#failed.push(sources);
   }
 
   /** Makes it more likely that all honest members pin the same state, and that the search awaits them. */
@@ -238,10 +241,10 @@ export class TargetSearch {
     this.wakeAt = Number.POSITIVE_INFINITY;
   }
 
-  /** A copy is complete. The next search begins with the shortest step, and without suspects. */
+  /** A copy is complete. The next search begins with the shortest step, and forgets the failed copies. */
   narrow(): void {
     this.#step = STEP_MIN;
-    this.#suspects = [];
+    this.#failed = [];
   }
 
   /** How long slower members are awaited. A member that is behind is idle, and so answers first. */
@@ -249,7 +252,10 @@ export class TargetSearch {
     return elapsedMs + 2 * step;
   }
 
-  /** Whether one of these members is honest. */
+  /**
+   * Whether one of these members is honest (safety.md, rule 25). A state or a page of its manifest counts only with the word of
+   * such a set. Otherwise the Byzantine members could give this replica any state.
+   */
   isHonest(epoch: Epoch, members: readonly MemberNumber[]): boolean {
     return stakeOf(epoch, members) > epoch.fault.byzantine;
   }
@@ -322,34 +328,35 @@ export class TargetSearch {
 
   /**
    * Of the proven offers: one that an honest member has held since an earlier request. Otherwise the newest one that needs no
-   * Byzantine source, then the newest one that needs no suspect, and then the newest one.
+   * Byzantine source, and then the newest one of those whose signers have failed least often.
    */
   #best({ epoch, frame }: Request, offers: readonly Signed[]): Offer | undefined {
     const held = offers.filter(([, { isHeld }]) => isHeld);
     const needsCertificateAlone = ({ claim }: Offer): boolean =>
       !this.hasHonestOffers && isCertifiedState(this.#ports.epochs, claim);
+    const failuresOf = (offer: Offer): number => this.#failuresOf(signersOf(offers, offer));
     const proven = offers
       .map(([, offer]) => offer)
+      .filter(({ claim }) => hasOwnPoint(claim, epoch))
       .filter((offer) => this.isHonest(epoch, signersOf(offers, offer)) || needsCertificateAlone(offer))
       .sort((left, right) => right.claim.last - left.claim.last);
     return (
       proven.find((offer) => frame.resumes && this.isHonest(epoch, signersOf(held, offer))) ??
       proven.find((offer) => this.hasHonestProof(epoch, signersOf(offers, offer))) ??
-      proven.find((offer) => this.#needsNoSuspect(epoch, signersOf(offers, offer))) ??
-      proven[0]
+      proven.toSorted((left, right) => failuresOf(left) - failuresOf(right))[0]
     );
   }
 
-  #needsNoSuspect(epoch: Epoch, members: readonly MemberNumber[]): boolean {
-    const isTrusted = (member: MemberNumber): boolean => !this.#suspects.some((lost) => lost.includes(member));
-    return this.isHonest(epoch, members.filter(isTrusted));
+  /** The number of failed copies that had all these signers. */
+  #failuresOf(signers: readonly MemberNumber[]): number {
+    return this.#failed.filter((failed) => signers.every((member) => failed.includes(member))).length;
   }
 
-  /** How much longer the search waits for the other members if these signers need a suspect. It grows with each failed copy. */
-  #graceMs({ answers, epoch, frame }: Request, signers: readonly MemberNumber[]): Millis {
-    if (this.hasHonestProof(epoch, signers) || this.#needsNoSuspect(epoch, signers)) return 0;
+  /** How much longer the search waits for further members if these signers have failed before. It grows with each failed copy. */
+  #graceMs({ answers, frame }: Request, signers: readonly MemberNumber[]): Millis {
     const willing = [...answers].flatMap(([member, answer]) => (answer === "refused" ? [] : member));
-    return this.#needsNoSuspect(epoch, willing) ? this.#suspects.length * frame.step : 0;
+    const mayImprove = this.#failuresOf(willing) < this.#failuresOf(signers);
+    return mayImprove ? Math.min(GRACE_MS_MAX, this.#failed.length * frame.step) : 0;
   }
 
   /** Whether a Byzantine signer could delay each page of this offer, and a later offer may find more signers. */
@@ -391,6 +398,15 @@ export class TargetSearch {
     this.#request!.answers.set(member, "refused");
     this.#ports.send(member, { kind: RELEASE, id: this.#request!.frame.id, keepsLog });
   }
+}
+
+/** Whether the commit point of a claim is missing, or is that of the claim's last commit in this epoch. */
+function hasOwnPoint(claim: Claim, { epoch, members }: Epoch): boolean {
+  const at = pointOf(claim);
+  return (
+    at === undefined ||
+    (at.epoch === epoch && at.point.index === claim.last && at.point.credits.length === members.length)
+  );
 }
 
 /** Whether the member has the request, and has not answered. */

@@ -159,7 +159,8 @@ it.each([
     await shortenLogs(cluster);
     if (endsEpoch) {
       await write(cluster.replica(0), "MEMBER.SET r1 STAKE 2 FORCE");
-      await waitUntil(async () => replyValue(await write(cluster.replica(2), "SET later 1")) === "OK");
+      // The new epoch stays idle, so it has no block.
+      await waitUntil(() => cluster.replica(2).status().epoch === 1 && cluster.replica(2).status().ready);
     }
     for (const member of [2, 1, 0]) await cluster.stop(member);
     cpSync(old, stateFile(cluster, 2));

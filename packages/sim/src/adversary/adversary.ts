@@ -29,6 +29,8 @@ import type { Rng } from "../rng.ts";
 import {
   borrowedCertificate,
   expensiveRequest,
+  forgedCertificate,
+  impersonation,
   malformedBlock,
   malformedSignature,
   oldCertificates,
@@ -203,12 +205,22 @@ export class Adversary {
     return true;
   }
 
-  #proposed({ author, content, round }: Block): void {
+  #proposed(proposal: Block): void {
+    const { author, content, round } = proposal;
+    if (!this.#coalition.members.includes(author) && this.#coalition.does("forge", 0.1)) this.#impersonate(proposal);
     if (author !== this.#self && this.#coalition.does("refuse", 0.5))
       this.#send(author, encodeMessage({ kind: REFUSAL, round }));
     const digest = this.#crypto.hash(content);
     this.#broadcast(this.#signatureFor(digest));
     this.#signed = [digest, ...this.#signed.slice(0, BURST)];
+  }
+
+  /** Proposes and signs the next block of an honest author before that author does. */
+  #impersonate(proposal: Block): void {
+    const { members } = this.#committee;
+    const forged = impersonation(this.#crypto, proposal, this.#committee);
+    for (const member of members.keys()) if (member !== this.#self) this.#send(member, forged);
+    this.#broadcast(signDigests(this.#crypto, this.#crypto.hash(new Block(forged, members.length).content)));
   }
 
   #signatureFor(digest: Uint8Array): BlockSignature {
@@ -245,10 +257,16 @@ export class Adversary {
     return shown;
   }
 
-  /** Another stamp; another previous block; or the author leaves out its previous block, openly or not. */
+  /** Another stamp; fewer parents; another previous block; or the author leaves out its previous block, openly or not. */
   #changeBlock(bytes: Uint8Array): Uint8Array {
     const { rng } = this.#coalition;
     bytes[16]! ^= 1;
+    if (this.#coalition.does("forge", 0.3)) {
+      // Without these parents, the block may lack a quorum, or may break the promise of a vote.
+      for (const member of this.#committee.members.keys())
+        if (member !== this.#self && rng.chance(0.4)) bytes[FIXED_BYTES + (member >>> 3)]! &= ~(1 << (member & 7));
+      return bytes;
+    }
     const previous = this.#previous;
     if (previous !== undefined && this.#coalition.does("forge", 0.5)) {
       const members = this.#committee.members.length;
@@ -276,7 +294,13 @@ export class Adversary {
     if (twin === undefined || !isFor({ digests, signature }, twin.digest)) return;
     twin.signatures.set(from, { digests, signature });
     const stake = [...twin.signatures.keys()].reduce((sum, member) => sum + this.#committee.stakes[member]!, 0);
-    if (stake < this.#committee.thresholds.quorum) return;
+    if (stake < this.#committee.thresholds.quorum) {
+      // A false certificate ends the influence of its member at the receiver.
+      if (!this.#coalition.does("forge", 0.01)) return;
+      const named = this.#coalition.rng.pick([0, this.#committee.members.length]);
+      this.#send(from, forgedCertificate(twin.block, twin.signatures, named));
+      return;
+    }
     const certified = withSignatures(twin.block.content, encodeSignatures(twin.signatures));
     this.#coalition.twins += 1;
     for (const member of this.#committee.members.keys())

@@ -1,6 +1,7 @@
 // Frames that a Byzantine member makes up: malformed, repeated or expensive ones.
 import { type AuthorIndex, type Committee, type Crypto, concatBytes } from "@quorate/core";
 import {
+  addMember,
   Block,
   type BlockSignature,
   blocksIn,
@@ -8,17 +9,21 @@ import {
   decodeMessage,
   encodeFrame,
   encodeMessage,
+  encodeSignatures,
   FETCH,
   FIRST_PLACE,
   HEADS,
+  headerBytesMax,
   isProposal,
   isProvedBy,
+  makeMask,
   PAGE_REQUEST,
   RECOVERY_REQUEST,
   TARGET_REQUEST,
   WANT,
   withoutSignatures,
   withSignatures,
+  writeHeader,
 } from "@quorate/engine/internals";
 import type { Rng } from "../rng.ts";
 
@@ -58,6 +63,57 @@ export function borrowedCertificate(
   for (let at = 0; at < signatures.length; at++)
     if (digest!.every((byte, offset) => byte === signatures[at + offset])) signatures.set(other!, at);
   return forged;
+}
+
+/** A proposal for the next round in the name of this proposal's author. It keeps every rule that a signer can check. */
+export function impersonation(crypto: Crypto, proposal: Block, { epoch, members }: Committee): Uint8Array {
+  const { author, content, round, time } = proposal;
+  const [strongParents, sameRoundVotes] = [makeMask(members.length), makeMask(members.length)];
+  for (const member of members.keys()) addMember(strongParents, member);
+  addMember(sameRoundVotes, author);
+  const chain = {
+    author,
+    epoch,
+    round: round + 1,
+    previous: round,
+    previousDigest: crypto.hash(content),
+    recovered: false,
+  };
+  const header = { ...chain, time, commands: 0, tick: true, strongParents, sameRoundVotes, weakParents: [] };
+  const bytes = new Uint8Array(headerBytesMax(members.length));
+  return withSignatures(bytes.subarray(writeHeader(bytes, bytes.length, header, members.length)), new Uint8Array(0));
+}
+
+/**
+ * The block with a certificate that does not prove it: the true signatures so far, which are too few, or these together with the own
+ * signature in the name of each other member.
+ */
+export function forgedCertificate(
+  { content }: Block,
+  signatures: ReadonlyMap<AuthorIndex, BlockSignature>,
+  namedMembers: number,
+): Uint8Array {
+  const [own] = signatures.values();
+  const named = Array.from({ length: namedMembers }, (_, member) => [member, own!] as const);
+  return withSignatures(content, encodeSignatures(new Map([...named, ...signatures])));
+}
+
+/** The frame with a few bytes changed, removed or inserted. Small changes of small numbers mostly leave it well-formed. */
+export function fuzzed(frame: Uint8Array, rng: Rng): Uint8Array {
+  let bytes: Uint8Array = frame.slice();
+  for (let changes = 1 + rng.integer(2); changes > 0 && bytes.length > 0; changes--) {
+    // The fields that decide what a receiver does stand at the beginning of a frame.
+    const at = rng.integer(rng.chance(0.8) ? Math.min(bytes.length, 48) : bytes.length);
+    const byte = bytes[at]!;
+    if (rng.chance(0.9)) bytes[at] = rng.pick([byte + 1, byte - 1, byte ^ (1 << rng.integer(8)), 0, 1, 0x7f]);
+    else
+      bytes = concatBytes([
+        bytes.subarray(0, at),
+        new Uint8Array(rng.integer(6)).fill(0xff),
+        bytes.subarray(at + rng.integer(2)),
+      ]);
+  }
+  return bytes;
 }
 
 /** Another block of the same author and round. */

@@ -1,4 +1,4 @@
-// A Byzantine member that signs true states of honest members, and then supplies nothing.
+// A Byzantine member that signs true states of honest members, and then spoils the copy.
 //
 // It sees the offers of the honest members, and answers last. So it decides when the receiver has all answers, and which state has
 // enough signers at that moment.
@@ -9,6 +9,8 @@ import {
   encodeFrame,
   isSupervisorFrame,
   OFFERS_MAX,
+  PAGE,
+  PAGE_REQUEST,
   TARGET,
   TARGET_REQUEST,
   targetStatement,
@@ -27,15 +29,26 @@ export interface CosignPlan {
    * - `none`: no true state.
    */
   readonly signs: "newest" | "oldest" | "none";
+  /** How the member answers a request for a page: with silence, with a false page, or with a new link before each time-out. */
+  readonly spoilsBy?: "silence" | "false-page" | "reconnecting";
 }
 
 /** The other frames of a co-signing member arrive after at most 5 ms, so that the cluster keeps committing. */
 export const COSIGNER_RACE: RacePlan = { triggers: [], early: [], passesProposals: true, waitMsMax: [5, 5] };
 
+const RECONNECT_MS = 4_000;
 const INVENTED: Claim = { first: 0, last: 2 ** 30, bytes: 0, digest: "00", point: Uint8Array.of(0) };
 
 export function randomCosignPlan(rng: Rng): CosignPlan {
-  return { inventsBelowStep: rng.pick([0, 512, 512, 1_024]), signs: rng.pick(["newest", "newest", "oldest", "none"]) };
+  return {
+    inventsBelowStep: rng.pick([0, 512, 512, 1_024]),
+    signs: rng.pick(["newest", "newest", "oldest", "none"]),
+    spoilsBy: rng.pick(["silence", "false-page", "reconnecting"]),
+  };
+}
+
+export function reconnect(network: World["network"], one: AuthorIndex, other: AuthorIndex): void {
+  for (const isBlocked of [true, false]) network.block(one, other, isBlocked);
 }
 
 export function cosign(
@@ -55,7 +68,16 @@ export function cosign(
       replicas[to]!.receive(self, encodeFrame({ kind: TARGET, id, claim, isHeld: false, signature })),
     );
   };
+  const spoil = (request: Uint8Array): void => {
+    const frame = decodeFrame(request);
+    if (frame?.kind !== PAGE_REQUEST) return;
+    const chunks = [{ size: 1, hash: keys.hash(request), end: frame.from }];
+    const page = encodeFrame({ kind: PAGE, id: frame.id, isLast: true, chunks });
+    if (plan.spoilsBy === "false-page") events.after(0, () => replicas[to]!.receive(self, page));
+    if (plan.spoilsBy === "reconnecting") events.after(RECONNECT_MS, () => reconnect(network, self, to));
+  };
   network.tamper = (bytes, from, receiver) => {
+    if (from === to && receiver === self && bytes[0] === PAGE_REQUEST) spoil(bytes);
     if (from === self && receiver === to && isSupervisorFrame(bytes)) return undefined;
     const frame = bytes[0] === TARGET_REQUEST || bytes[0] === TARGET ? decodeFrame(bytes) : undefined;
     if (frame?.kind === TARGET_REQUEST && from === to && receiver === self) {

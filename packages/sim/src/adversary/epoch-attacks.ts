@@ -1,6 +1,7 @@
 // What a Byzantine member does to the frames of its supervisor: false certificates, commits, states and positions.
 import {
   type CommitIndex,
+  decodeEpochCertificate,
   type Epoch,
   encodeEpochCertificate,
   epochEndStatement,
@@ -132,6 +133,12 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
       const header = { next, time: 0, digest: "00" };
       const signatures = new Map([[own.number, keys.sign(own.publicKey, epochEndStatement(CLUSTER, header))]]);
       return { kind: EPOCH_CERTIFICATE, certificate: encodeEpochCertificate({ ...header, signatures }) };
+    }
+    case EPOCH_CERTIFICATE: {
+      // A true certificate without one of its signatures. It may still have a quorum.
+      const certificate = decodeEpochCertificate(frame.certificate)!;
+      const signatures = new Map([...certificate.signatures].slice(1));
+      return { ...frame, certificate: encodeEpochCertificate({ ...certificate, signatures }) };
     }
     case OFFER:
       return {

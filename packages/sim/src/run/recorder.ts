@@ -1,13 +1,22 @@
 // Records a run for the checkers: the log of each honest replica, the time at which it applied each command, failed replicas, and the
 // largest sizes of data structures.
+
 import type { AuthorIndex, CommitIndex, Digest, Epoch, Millis } from "@quorate/core";
-import { BLOCK_KIND, isProposal, type RuntimeStatus, type TraceEvent, type TraceFacts } from "@quorate/engine";
+import {
+  BLOCK_KIND,
+  isProposal,
+  type LogRecord,
+  type RuntimeStatus,
+  type TraceEvent,
+  type TraceFacts,
+} from "@quorate/engine";
 import { readWord } from "@quorate/engine/internals";
 import type { AppliedCommand, CommandName, LogEntry, MemorySample, ReplicaLog } from "../checkers/types.ts";
 import type { MachineClients } from "../machine/machine-workload.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import type { Replica, ReplicaObserver, StartKind } from "../world/replica.ts";
 import type { AppliedCommit } from "../world/state.ts";
+import { Causes } from "./causes.ts";
 import { Chains } from "./chains.ts";
 import { EventCounts } from "./event-counts.ts";
 import { TransferChecks } from "./transfer-checks.ts";
@@ -44,6 +53,8 @@ export class RunRecorder implements ReplicaObserver {
   /** By the number of the epoch. */
   readonly #epochs = new Map<number, { readonly epoch: Epoch; readonly chains: Chains }>();
   readonly transfers: TransferChecks;
+  /** Its violations do not end a run, so that the other checkers can still show their consequences. */
+  readonly causes: Causes;
   readonly #byzantine: readonly AuthorIndex[];
   /** Called for each trace event of an honest replica. */
   onEvent: (member: AuthorIndex, event: TraceEvent) => void = () => undefined;
@@ -54,6 +65,7 @@ export class RunRecorder implements ReplicaObserver {
     const members = stakes.length + spares;
     this.traceEvents = new EventCounts(Object.keys(rules).length === 0);
     this.#byzantine = adversaries.members;
+    this.causes = new Causes(adversaries.members);
     this.transfers = new TransferChecks(now, (text) => void this.violations.add(text));
     this.#now = now;
     this.#clients = clients;
@@ -64,6 +76,7 @@ export class RunRecorder implements ReplicaObserver {
 
   started(replica: Replica, how: StartKind): void {
     this.starts[how] += 1;
+    this.causes.started(replica);
     this.transfers.reached(replica);
     if (how === "lost-disk")
       for (const { chains, epoch } of this.#epochs.values()) chains.lostDisk(indexIn(epoch, replica.self));
@@ -114,6 +127,7 @@ export class RunRecorder implements ReplicaObserver {
     if (event === "epoch-ended") this.#noteEpoch(runtime!.epoch);
     if (!this.#byzantine.includes(member as AuthorIndex)) {
       if (event === "frame-malformed") this.violations.add(`the honest member ${member} sent a malformed frame`);
+      if (event === "proposal-forged") this.violations.add(`the honest member ${member} forged a proposal`);
       if (event === "member-ignored") this.violations.add(`the honest member ${member} is ignored`);
     }
     this.traceEvents.traced(self, event);
@@ -133,11 +147,33 @@ export class RunRecorder implements ReplicaObserver {
   }
 
   received({ runtime }: Replica, from: AuthorIndex, frame: Uint8Array): void {
+    this.causes.received(from, frame);
     if (this.#epochs.size === 0 && runtime !== undefined) this.#noteEpoch(runtime.epoch);
     if (this.#byzantine.includes(from) || frame[0] !== BLOCK_KIND) return;
     const { chains, epoch } = this.#epochs.get(readWord(frame, 4)) ?? {};
     chains?.arrived(indexIn(epoch!, from), frame);
     if (isProposal(frame)) this.traceEvents.proposed(from);
+  }
+
+  sent(replica: Replica, frame: Uint8Array): void {
+    this.causes.sent(replica, frame);
+  }
+
+  appended(replica: Replica, record: LogRecord): void {
+    this.causes.appended(replica, record);
+  }
+
+  deleted(replica: Replica): void {
+    this.causes.deleted(replica);
+  }
+
+  keptCertificate(replica: Replica, certificate: Uint8Array): void {
+    this.causes.keptCertificate(replica, certificate);
+  }
+
+  reading(replica: Replica): () => void {
+    const { highest } = this;
+    return () => this.causes.answeredRead(replica, highest);
   }
 
   crashed({ self }: Replica): void {

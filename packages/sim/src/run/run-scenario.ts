@@ -141,6 +141,7 @@ export function checkRun(run: ScenarioRun): {
       violations.push({ kind: "no-progress", text: `progress: ${text}` });
     if (run.quietAt === undefined) violations.push({ kind: "no-progress", text: describeUnrest(run) });
   }
+  for (const text of recorder.causes.violations) violations.push({ kind: "safety", text });
   violations.push(...(scenario.check?.(run) ?? []));
   return { violations, undecided };
 }

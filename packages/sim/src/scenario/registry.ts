@@ -1,4 +1,5 @@
 // All named scenarios. If a random scenario finds a bug, add it here with explicit faults.
+
 import { ATTACKS } from "./named/attacks.ts";
 import { BYZANTINE } from "./named/byzantine.ts";
 import { CERTIFICATES } from "./named/certificates.ts";
@@ -24,6 +25,7 @@ import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
 import { STALLS } from "./named/stalls.ts";
 import { STOLEN_KEYS } from "./named/stolen-keys.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
+import { randomForgeryScenario } from "./random-forgeries.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { randomOutageScenario } from "./random-outages.ts";
 import {
@@ -96,6 +98,11 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     name: "outages",
     about: "a quorum recovers from an outage while the other members stay faulty, with the default limits",
     create: randomOutageScenario,
+  },
+  {
+    name: "forgeries",
+    about: "Byzantine members forge authors and certificates, and send fuzzed frames",
+    create: randomForgeryScenario,
   },
   { name: "upgrade", about: "the same while replicas change between two builds", create: randomUpgradeScenario },
 ];

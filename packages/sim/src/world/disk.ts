@@ -53,6 +53,8 @@ export class Disk implements BlockLog {
   /** Changes with each crash: callbacks for the process before are dropped. */
   #generation = 0;
   #isReplaced = false;
+  /** How often the log has lost durable records. */
+  truncations = 0;
   isFull = false;
   /** If false, the last sync before a crash had no effect. For canaries. */
   isHonest = true;
@@ -83,6 +85,10 @@ export class Disk implements BlockLog {
   /** The number of records from before the last state. The runtime needs only the newest ones. */
   get recordsBeforeState(): number {
     return Math.min(this.records.length, this.#indexOf(this.#stateAt));
+  }
+
+  isDurable(position: number): boolean {
+    return position < this.#durable;
   }
 
   append(round: Round, bytes: Uint8Array): number {
@@ -170,6 +176,7 @@ export class Disk implements BlockLog {
   truncate(): boolean {
     const before = this.records.length;
     this.#cut(Math.max(1, this.#durable - 1 - this.#rng.integer(TRUNCATED_MAX)));
+    if (this.records.length < before) this.truncations += 1;
     return this.records.length < before;
   }
 

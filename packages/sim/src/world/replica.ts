@@ -5,6 +5,7 @@ import {
   type AuthorIndex,
   type CommitIndex,
   type Digest,
+  type Epoch,
   invariant,
   LEVEL_MAX,
   type Level,
@@ -15,6 +16,7 @@ import {
 import {
   type Channel,
   createSupervisor,
+  type LogRecord,
   type MachineAdapter,
   type Rules,
   type Supervisor,
@@ -48,6 +50,13 @@ export interface ReplicaObserver {
   /** The engine took a rare path. */
   traced(replica: Replica, event: TraceEvent, facts: TraceFacts): void;
   received(replica: Replica, from: AuthorIndex, frame: Uint8Array): void;
+  sent(replica: Replica, frame: Uint8Array): void;
+  appended(replica: Replica, record: LogRecord): void;
+  /** The block log may have deleted records. */
+  deleted(replica: Replica): void;
+  keptCertificate(replica: Replica, certificate: Uint8Array): void;
+  /** A linearizable read begins. The replica calls the result when it answers that read. */
+  reading(replica: Replica): () => void;
   crashed(replica: Replica): void;
   /** The runtime or the state machine threw an error, and the process ended. */
   failed(replica: Replica, error: unknown): void;
@@ -153,6 +162,10 @@ export class Replica implements Endpoint {
     this.publicKeys = [toyKey(options.self, 0)];
     this.machine = options.createMachine(options.cluster, this.levelMax);
     this.#server = this.#createServer();
+  }
+
+  get first(): Epoch {
+    return this.#options.cluster.first;
   }
 
   get isUp(): boolean {
@@ -310,7 +323,12 @@ export class Replica implements Endpoint {
   }
 
   #read(read: PendingRead): void {
-    this.#runtime!.read({ ready: () => this.#query(read), fail: () => read.answer({ kind: "failed" }) });
+    const answered = this.#options.observer.reading?.(this);
+    const ready = (): void => {
+      answered?.();
+      this.#query(read);
+    };
+    this.#runtime!.read({ ready, fail: () => read.answer({ kind: "failed" }) });
   }
 
   /** A state without any record is the remains of a lost log. The next start is then like one with a lost disk. */
@@ -327,6 +345,7 @@ export class Replica implements Endpoint {
       keepCertificate: (certificate) => {
         this.#act();
         disk.certificates.push(certificate);
+        observer.keptCertificate?.(this, certificate);
         this.#act();
       },
       execute: (command, answer) =>
@@ -353,7 +372,9 @@ export class Replica implements Endpoint {
           this.#act();
           trace.add(EVENT.append, self, round, bytes.length);
           trace.line(self, () => `writes ${describeFrame(bytes, this.#runtime!.epoch.members.length)}`);
-          return disk.append(round, bytes);
+          const position = disk.append(round, bytes);
+          observer.appended?.(this, { position, round, bytes });
+          return position;
         },
         sync: (done) => {
           this.#act();
@@ -362,11 +383,15 @@ export class Replica implements Endpoint {
         find: (above) => disk.find(above),
         read: (position, bytesMax, done) =>
           disk.read(position, bytesMax, (records) => this.#enter(() => done(records))),
-        forget: (round) => disk.forget(round),
+        forget: (round) => {
+          disk.forget(round);
+          observer.deleted?.(this);
+        },
       },
       links: {
         send: (to, channel, frame) => {
           this.#act();
+          observer.sent?.(this, frame);
           wire.send(to, channel, frame);
         },
         flush: () => undefined,

@@ -13,7 +13,7 @@ const ABOUT: Readonly<Record<Behaviour, string>> = {
   delay: "sends some frames late",
   misreport: "reports false rounds and clocks, and offers a false state",
   flood: "repeats frames, sends changed and meaningless ones, and pads the lists that it signs",
-  forge: "sends other blocks than its own and those of others to members that catch up",
+  forge: "forges proposals in the names of others, certificates, and blocks for members that catch up",
   malform: "signs malformed digests, and sends malformed proposals and certificates",
   replay: "repeats old certificates",
   request: "sends bursts of expensive requests",

@@ -1,4 +1,5 @@
 // A faulty member is the only source of a copy, and answers just before each time-out. The honest members have the state too.
+
 import type { Millis } from "@quorate/core";
 import {
   CHUNKS,
@@ -10,6 +11,7 @@ import {
   TARGET_REQUEST,
   targetStatement,
 } from "@quorate/engine/internals";
+import { reconnect } from "../../adversary/cosigner.ts";
 import { endlessState, ScriptedSource, Stall } from "../../adversary/scripted-source.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
@@ -155,7 +157,26 @@ const secondSignerStalls = loneSource(
   0,
 );
 
-/** As if the second honest member had passed the state without an offer, which the faulty member can arrange by its timing. */
+/**
+ * The faulty member is one of two signers of the first target, and `hold` gets its pages. This is as if the second honest member had
+ * passed that state without an offer, which the faulty member can arrange by its timing.
+ */
+function holdPages(run: ScenarioRun, hold: (page: Uint8Array) => void): void {
+  const passed = HONEST[1]!;
+  const [key, keys] = [toyKey(passed, 0), toyKeys([toyKey(passed, 0)])];
+  for (let nth = 0; nth < 200; nth++) run.submit(HONEST[0]!, ["SET", `more${nth}`, "v".repeat(1000)]);
+  run.world.network.tamper = (bytes, from) => {
+    if (from === FAULTY && bytes[0] === PAGE) {
+      hold(bytes);
+      return undefined;
+    }
+    const offer = from === passed && bytes[0] === TARGET ? decodeFrame(bytes) : undefined;
+    if (offer?.kind !== TARGET || run.recorder.traceEvents.counts.has("snapshot-abandoned")) return bytes;
+    const claim = { ...offer.claim, last: offer.claim.last + 1 };
+    return encodeFrame({ ...offer, claim, signature: keys.sign(key, targetStatement(keys, 0, claim, offer.id)) });
+  };
+}
+
 const pagesJustInTime = loneSource(
   {
     name: "pages-just-in-time",
@@ -163,21 +184,18 @@ const pagesJustInTime = loneSource(
   },
   20_000,
   (run) => {
-    const { events, network, replicas } = run.world;
-    const [stall, passed] = [new Stall(events, STALL_MS), HONEST[1]!];
-    const [key, keys] = [toyKey(passed, 0), toyKeys([toyKey(passed, 0)])];
-    for (let nth = 0; nth < 200; nth++) run.submit(HONEST[0]!, ["SET", `more${nth}`, "v".repeat(1000)]);
-    network.tamper = (bytes, from, to) => {
-      if (from === FAULTY && bytes[0] === PAGE) {
-        stall.pass(bytes, (frame) => replicas[to]!.receive(from, frame));
-        return undefined;
-      }
-      const offer = from === passed && bytes[0] === TARGET ? decodeFrame(bytes) : undefined;
-      if (offer?.kind !== TARGET || run.recorder.traceEvents.counts.has("snapshot-abandoned")) return bytes;
-      const claim = { ...offer.claim, last: offer.claim.last + 1 };
-      return encodeFrame({ ...offer, claim, signature: keys.sign(key, targetStatement(keys, 0, claim, offer.id)) });
-    };
+    const stall = new Stall(run.world.events, STALL_MS);
+    holdPages(run, (page) => stall.pass(page, (frame) => run.world.replicas[VICTIM]!.receive(FAULTY, frame)));
   },
+);
+
+const signerReconnects = loneSource(
+  {
+    name: "signer-reconnects",
+    about: "one of two signers sends no page, and renews its link before each time-out: the receiver gives it up",
+  },
+  20_000,
+  (run) => holdPages(run, () => run.after(STALL_MS, () => reconnect(run.world.network, FAULTY, VICTIM))),
 );
 
 export const LONE_SOURCES: readonly Scenario[] = [
@@ -186,4 +204,5 @@ export const LONE_SOURCES: readonly Scenario[] = [
   lastSourceStalls,
   secondSignerStalls,
   pagesJustInTime,
+  signerReconnects,
 ];

@@ -1,4 +1,5 @@
 // A member needs a snapshot, and the quorum needs that member.
+
 import type { AuthorIndex, Millis } from "@quorate/core";
 import { TARGET_REQUEST } from "@quorate/engine/internals";
 import { COSIGNER_RACE, cosign } from "../../adversary/cosigner.ts";
@@ -7,6 +8,7 @@ import type { Ending } from "../../fault/ending.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { FAST_DISK } from "../../world/disk.ts";
+import { type Gate } from "../../world/network.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectEvents, expectNote, expectThat, keepWriting, when } from "./expect.ts";
 
@@ -139,6 +141,34 @@ const cosignedOffer = outage(
   { fates: [{ member: B, fate: "racing" }], race: COSIGNER_RACE, progressMs: 20_000 },
 );
 
+const cosignedFalsePage = outage(
+  {
+    name: "cosigned-false-page",
+    about:
+      "a member signs each state that only one honest member has offered, and sends a false page: the receiver waits for others",
+    ...BYZANTINE,
+    delays: { kind: "even", from: 1, to: 1.5 },
+    script(run) {
+      cosign(run.world, B, D, { inventsBelowStep: 512, signs: "newest", spoilsBy: "false-page" });
+      const write = (): void => {
+        run.submit(A, ["SET", "slow", run.clients.unique()]);
+        if (run.probes?.isDone !== true) run.after(700, write);
+      };
+      write();
+      const { events, network } = run.world;
+      const pass: Gate["pass"] = (to, _, deliver) => events.after(to === C ? 40 : 1, deliver);
+      when(
+        run,
+        () => run.mustAnswer,
+        () => network.gates.set(B, { pass, sent() {} }),
+      );
+    },
+    check: (run) => [...expectEvents(run, "snapshot-restored", 1), ...expectEvents(run, "snapshot-abandoned", 1, 2)],
+  },
+  D,
+  { fates: [{ member: B, fate: "racing" }], race: COSIGNER_RACE, progressMs: 20_000 },
+);
+
 const RETURN_MS: Millis = WRITES_MS + 20_000;
 
 const sourceStartsLate = outage(
@@ -183,6 +213,20 @@ const longScan = defineScenario({
       run.submit(A, ["SET", "load", `${run.clients.unique()}${value}`], () => run.mustAnswer || write());
     };
     write();
+  },
+});
+
+const longerScan = defineScenario({
+  ...longScan,
+  name: "scan-longer-than-a-turn",
+  about:
+    "the sources must read their logs for longer than a turn before the first useful block: each one continues its scan",
+  ending: { ...longScan.ending, idleMs: 200, progressMs: 120_000 },
+  boundMs: 120_000,
+  script(run) {
+    longScan.script!(run);
+    // This setting applies after the loss of power at the ending.
+    for (const replica of run.replicas) replica.tuning = { ...replica.tuning, answerBytesPerSecond: 300_000 };
   },
 });
 
@@ -286,8 +330,10 @@ export const OUTAGES: readonly Scenario[] = [
   racedOffers,
   idleSource,
   cosignedOffer,
+  cosignedFalsePage,
   sourceStartsLate,
   longScan,
+  longerScan,
   replayAfterSnapshot,
   lostEndsAndState,
   twoCorruptStates,

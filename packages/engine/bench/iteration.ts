@@ -1,5 +1,5 @@
 // CPU time of the engine alone: replicas in one process, without disk, sockets or a real state machine.
-//   node --conditions=@quorate/source --import tsx packages/engine/bench/turn.ts [members] [seconds] [byzantine]
+//   node --conditions=@quorate/source --import tsx packages/engine/bench/iteration.ts [members] [seconds] [byzantine]
 // Prints the median of several runs per replica: microseconds for each round, and for each command.
 import { createHash, generateKeyPairSync, sign, verify } from "node:crypto";
 import { createCommittee, defaultCrash } from "@quorate/core";
@@ -63,7 +63,7 @@ function run(connections: number): {
         loop: {
           now: () => performance.now(),
           wall: () => Date.now(),
-          defer: (turn) => queue.push(turn),
+          defer: (iterate) => queue.push(iterate),
           wakeAt: () => undefined,
         },
         blockLog: {
@@ -82,7 +82,7 @@ function run(connections: number): {
       },
     ),
   );
-  const turn = () => {
+  const iterate = () => {
     const ready = queue;
     queue = [];
     for (const callback of ready) callback();
@@ -90,7 +90,7 @@ function run(connections: number): {
   for (const replica of replicas) replica.start({ records: [], lostDisk: false });
   for (const self of replicas.keys())
     for (const peer of replicas.keys()) if (peer !== self) replicas[self]!.linkUp(peer);
-  for (let step = 0; step < 50; step++) turn();
+  for (let step = 0; step < 50; step++) iterate();
 
   const command = new Uint8Array(130).fill(65);
   let commands = 0;
@@ -112,7 +112,7 @@ function run(connections: number): {
     const before = { commands, round: replicas[0]!.status().round, cpu: process.cpuUsage() };
     let used = 0;
     while (used < duration) {
-      for (let step = 0; step < 200; step++) turn();
+      for (let step = 0; step < 200; step++) iterate();
       const { system, user } = process.cpuUsage(before.cpu);
       used = user + system;
     }

@@ -1,0 +1,41 @@
+// Tracks up to which commit the state is on the disk, and requests a flush when the supervisor must wait for a later commit.
+import type { CommitIndex } from "@quorate/core";
+import type { Ticket } from "../ports.ts";
+import type { History } from "./history.ts";
+
+export class DurableState {
+  readonly #history: Pick<History<Ticket>, "index" | "partial">;
+  readonly #flush: () => void;
+  /** The last commit for which a flush was requested. */
+  #requested: CommitIndex = 0;
+  /** The last commit of the state on the disk. */
+  index: CommitIndex;
+
+  /** The present state must be durable. */
+  constructor(history: Pick<History<Ticket>, "index" | "partial">, flush: () => void) {
+    this.#history = history;
+    this.#flush = flush;
+    this.index = history.index;
+  }
+
+  /** Whether the state on the disk includes this commit. If it does not, it soon will. */
+  includes(index: CommitIndex): boolean {
+    if (this.index >= index) return true;
+    if (this.#requested < index && this.#history.partial === undefined) {
+      this.#requested = this.#history.index;
+      this.#flush();
+    }
+    return false;
+  }
+
+  /** A flush of the state after this commit has ended. */
+  flushed(index: CommitIndex): void {
+    this.index = Math.max(this.index, index);
+  }
+
+  /** A snapshot of this commit has replaced the state. A discarded state may have had a higher index. */
+  replaced(index: CommitIndex): void {
+    this.index = Math.min(this.index, index);
+    this.#requested = Math.min(this.#requested, index - 1);
+  }
+}

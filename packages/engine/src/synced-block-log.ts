@@ -1,0 +1,52 @@
+// The block log of a runtime, which knows which of its records are durable.
+//
+// The runtime asserts against it where a block or a signature leaves the replica. It knows nothing of rounds or signatures, so an
+// error in their bookkeeping cannot mislead it too.
+import type { Round } from "@quorate/core";
+import type { BlockLog, LogRecord } from "./ports.ts";
+
+export class SyncedBlockLog implements BlockLog {
+  readonly #blockLog: BlockLog;
+  /** The positions of the newest record, and of the newest one that a finished sync has covered. */
+  #appended = 0;
+  #durable = 0;
+
+  constructor(blockLog: BlockLog) {
+    this.#blockLog = blockLog;
+  }
+
+  /** Takes the records that the start found. A killed process may have left them in the page cache, so they need a sync too. */
+  found(records: readonly LogRecord[]): void {
+    this.#appended = records.at(-1)?.position ?? 0;
+  }
+
+  /** Whether a sync that began after the record at this position was appended has finished. */
+  isDurable(position: number): boolean {
+    return position >= 0 && position <= this.#durable;
+  }
+
+  append(round: Round, bytes: Uint8Array): number {
+    this.#appended = this.#blockLog.append(round, bytes);
+    return this.#appended;
+  }
+
+  sync(done: () => void): void {
+    const upTo = this.#appended;
+    this.#blockLog.sync(() => {
+      this.#durable = upTo;
+      done();
+    });
+  }
+
+  find(above: Round): number | undefined {
+    return this.#blockLog.find(above);
+  }
+
+  read(position: number, bytesMax: number, done: (records: readonly LogRecord[]) => void): void {
+    this.#blockLog.read(position, bytesMax, done);
+  }
+
+  forget(round: Round): void {
+    this.#blockLog.forget(round);
+  }
+}

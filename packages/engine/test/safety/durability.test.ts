@@ -1,0 +1,117 @@
+// Rules 15 and 17 of docs/safety.md: nothing counts before it is durable, and the block log deletes nothing that a restart needs.
+import { describe, expect, it } from "vitest";
+import { FETCH, RECOVERY_REQUEST, WANT } from "../../src/frame-kinds.ts";
+import { decodeCheckpoint } from "../../src/order/checkpoints.ts";
+import { ScriptedCluster } from "./scripted-cluster.ts";
+
+const SHORT_LOG = { gcDepth: 8, weakDepth: 4, checkpointCommits: 4 };
+const TICK = { tick: true };
+
+/** The newest checkpoint in the block log. */
+const newestCheckpoint = ({ committee, records }: ScriptedCluster) =>
+  records.flatMap(({ bytes }) => decodeCheckpoint(bytes, committee.members.length) ?? []).at(-1)!;
+
+describe("an own block", () => {
+  it("neither leaves nor votes before it is durable", () => {
+    const cluster = new ScriptedCluster();
+    cluster.holdsSyncs = true;
+    cluster.sendBlock(1, 1, TICK);
+    expect([cluster.ownRounds, cluster.runtime.logTime]).toEqual([[], 0]);
+    cluster.finishSync();
+    expect(cluster.ownRounds).toEqual([1]);
+  });
+
+  it("waits for the next sync if it was made during a sync", () => {
+    const cluster = new ScriptedCluster();
+    cluster.holdsSyncs = true;
+    cluster.sendRounds(1, 3);
+    cluster.finishSync();
+    expect(cluster.ownRounds).toEqual([1]);
+    cluster.finishSync();
+    expect(cluster.ownRounds.length).toBeGreaterThan(1);
+  });
+
+  it("is not sent from the block log or from memory before it is durable", () => {
+    const cluster = new ScriptedCluster();
+    cluster.holdsSyncs = true;
+    cluster.submit();
+    cluster.send(1, { kind: WANT, rounds: [0, 0, 0], position: 1, parts: 1 });
+    cluster.send(1, { kind: FETCH, blocks: [{ author: 0, round: 1 }] });
+    expect([cluster.records.length, cluster.ownRounds]).toEqual([1, []]);
+  });
+
+  it("that a killed process has written counts only after a sync", () => {
+    const cluster = new ScriptedCluster();
+    cluster.holdsSyncs = true;
+    cluster.submit();
+    cluster.restart("kill");
+    expect(cluster.head(0)).toBe(0);
+    cluster.finishSync();
+    expect(cluster.head(0)).toBe(1);
+  });
+
+  it("stands in the block log behind the blocks for which it votes", () => {
+    const cluster = new ScriptedCluster();
+    cluster.sendBlock(1, 1);
+    cluster.restart("power-loss");
+    expect([cluster.head(0), cluster.head(1)]).toEqual([1, 1]);
+  });
+});
+
+describe("the block log", () => {
+  it.each([
+    ["the state on the disk is older than the newest checkpoint", 10, false],
+    ["the newest checkpoints are not durable", 1_000, true],
+  ])("keeps the blocks from which a restart derives its commits when %s", (_, durableIndex, holdsSyncs) => {
+    const cluster = new ScriptedCluster({ rules: SHORT_LOG });
+    cluster.sendRounds(1, 15, TICK);
+    cluster.holdsSyncs = holdsSyncs;
+    cluster.sendRounds(16, 40, TICK);
+    const commits = cluster.machine.commits.splice(0).map(({ digest }) => digest);
+    const index = Math.min(durableIndex, cluster.machine.index);
+    cluster.runtime.stateDurable(index);
+    cluster.holdsSyncs = false;
+    cluster.machine.index = index;
+    cluster.restart("power-loss");
+    // The blocks of the others after the last own block were not synced.
+    cluster.sendRounds(15, 40, TICK);
+    expect(cluster.runtime.status().commitIndex).toBeGreaterThanOrEqual(commits.length);
+    const again = cluster.machine.commits.slice(0, commits.length - index);
+    expect(again.map(({ digest }) => digest)).toEqual(commits.slice(index));
+  });
+
+  it("keeps the round of the last own block after it has deleted that block", () => {
+    const cluster = new ScriptedCluster({ byzantine: true, rules: SHORT_LOG });
+    cluster.sendRounds(1, 30, TICK);
+    expect(newestCheckpoint(cluster).ownRound).toBeGreaterThan(20);
+    const checkpoints = cluster.records.filter(({ bytes }) => decodeCheckpoint(bytes, 4) !== undefined);
+    cluster.records = checkpoints;
+    cluster.restart("kill");
+    expect(cluster.runtime.status().round).toBe(newestCheckpoint(cluster).ownRound);
+  });
+
+  it("keeps the last signature for an author that has been silent since the deleted rounds", () => {
+    const cluster = new ScriptedCluster({ byzantine: true, rules: SHORT_LOG, stakes: [1, 1, 1, 1, 1, 1] });
+    const parents = [1, 2, 3, 4];
+    expect(cluster.signs(5, cluster.proposal(5, 1))).toBe(true);
+    for (let round = 1; round <= 30; round++)
+      for (const author of parents) cluster.sendBlock(author, round, { ...TICK, parents: round === 1 ? [] : parents });
+    cluster.runtime.stateDurable(cluster.machine.index);
+    expect(cluster.records[0]!.round).toBeGreaterThan(1);
+    cluster.restart("kill");
+    // This proposal states that its author has made no block before.
+    expect(cluster.signs(5, cluster.proposal(5, 31, { parents, previous: 0 }))).toBe(false);
+    expect(cluster.signs(5, cluster.proposal(5, 31, { parents, previous: 0, recovered: true }))).toBe(true);
+  });
+
+  it("keeps the record of a recovery that has not ended", () => {
+    const cluster = new ScriptedCluster({ rules: SHORT_LOG });
+    cluster.restart("lost-disk");
+    cluster.sendRounds(1, 30, TICK);
+    cluster.restart("kill");
+    cluster.runtime.stateDurable(cluster.machine.index);
+    expect(cluster.records[0]!.position).toBeGreaterThan(1);
+    cluster.restart("power-loss");
+    expect([cluster.runtime.availability, cluster.messages(RECOVERY_REQUEST).length > 0]).toEqual(["recovering", true]);
+  });
+});

@@ -1,0 +1,98 @@
+// Rules 1 to 5 of docs/safety.md: which blocks enter the graph, and which blocks a member makes.
+import { describe, expect, it } from "vitest";
+import { type Draft, ScriptedCluster } from "./scripted-cluster.ts";
+
+describe("a member", () => {
+  it("keeps the first block of an author in a round", () => {
+    const cluster = new ScriptedCluster();
+    cluster.sendBlock(1, 1);
+    const { length } = cluster.records;
+    cluster.sendBlock(1, 1, { tick: true });
+    expect([cluster.records.length, cluster.machine.index]).toEqual([length, 0]);
+  });
+
+  it.each<[string, readonly number[], number]>([
+    ["two of five stake", [1, 2], 1],
+    ["three of five stake", [1, 3], 2],
+  ])("accepts a block whose parents hold %s only if that is a quorum", (_, parents, head) => {
+    const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 2] });
+    cluster.sendRounds(1, 1);
+    cluster.sendBlock(1, 2, { parents });
+    expect(cluster.head(1)).toBe(head);
+  });
+
+  it.each<[string, Draft]>([
+    ["a parent of the round before", { parents: [1, 2, 3, 4] }],
+    ["a weak parent", { parents: [1, 2, 3], weakParents: [{ author: 4, round: 1 }] }],
+  ])("accepts a block only after %s has arrived", (_, draft) => {
+    const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1, 1] });
+    for (const author of [1, 2, 3]) cluster.sendBlock(author, 1);
+    for (const author of [1, 2, 3]) cluster.sendBlock(author, 2, { parents: [1, 2, 3] });
+    cluster.sendBlock(1, 3, draft);
+    expect(cluster.head(1)).toBe(2);
+    for (const round of [1, 2]) cluster.sendBlock(4, round);
+    expect(cluster.head(1)).toBe(3);
+  });
+
+  it("accepts a block only after the author's previous block has arrived", () => {
+    const cluster = new ScriptedCluster();
+    cluster.sendBlock(1, 1);
+    cluster.sendBlock(1, 2, { parents: [0, 1] });
+    cluster.sendBlock(2, 3, { parents: [0, 1], previous: 1 });
+    expect(cluster.head(2)).toBe(0);
+    cluster.sendBlock(2, 1);
+    expect(cluster.head(2)).toBe(3);
+  });
+
+  it.each([
+    [[1, 2], 1],
+    [[0, 1], 2],
+  ])("accepts a block with the parents %j only if it repeats the votes of the block before", (parents, head) => {
+    const cluster = new ScriptedCluster();
+    cluster.sendBlock(2, 1);
+    cluster.sendBlock(1, 1, { votes: [0] });
+    cluster.sendBlock(1, 2, { parents });
+    expect(cluster.head(1)).toBe(head);
+  });
+
+  it("makes no block before the round before has a quorum", () => {
+    const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1, 1] });
+    cluster.sendBlock(1, 1);
+    cluster.submit();
+    expect(cluster.ownRounds).toEqual([1]);
+    cluster.sendBlock(2, 1);
+    expect(cluster.ownRounds).toEqual([1, 2]);
+  });
+
+  it("lists only the blocks of its round that it has, and references them in its next block", () => {
+    const cluster = new ScriptedCluster();
+    cluster.sendBlock(1, 1);
+    cluster.submit();
+    const [first, second] = cluster.ownBlocks;
+    expect([first!.sameRoundVotes, second!.strongParents].map((mask) => cluster.membersIn(mask))).toEqual([
+      [0, 1],
+      [0, 1],
+    ]);
+  });
+
+  it("continues its chain after a restart", () => {
+    const cluster = new ScriptedCluster();
+    cluster.sendRounds(1, 3);
+    cluster.restart("power-loss");
+    cluster.submit();
+    expect(cluster.ownBlocks[0]).toMatchObject({ round: 4, previous: 3, recovered: false });
+  });
+
+  it("makes no block after a snapshot until it has the blocks for which its last block has voted", () => {
+    const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1, 1] });
+    cluster.sendBlock(4, 1);
+    expect(cluster.membersIn(cluster.ownBlocks[0]!.sameRoundVotes)).toEqual([0, 4]);
+    // Like each snapshot, this one empties the DAG.
+    cluster.runtime.restored(cluster.runtime.statePoint!, [], 0);
+    for (const author of [1, 2, 3]) cluster.sendBlock(author, 1);
+    cluster.submit();
+    expect(cluster.ownRounds).toEqual([1]);
+    cluster.sendBlock(4, 1);
+    expect(cluster.membersIn(cluster.ownBlocks[1]!.strongParents)).toEqual([0, 1, 2, 3, 4]);
+  });
+});

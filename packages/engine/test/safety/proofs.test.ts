@@ -1,0 +1,120 @@
+// Rules 23 and 25 of docs/safety.md: whose signatures prove the end of an epoch, a commit or a state.
+import {
+  decodeEpochCertificate,
+  type Epoch,
+  type EpochEnd,
+  encodeEpochCertificate,
+  epochEndStatement,
+  type FaultBounds,
+  firstEpoch,
+} from "@quorate/core";
+import { describe, expect, it } from "vitest";
+import { toyKey, toyKeys } from "../../../sim/src/world/toy-crypto.ts";
+import { isProven, statementOf } from "../../src/epochs/attestations.ts";
+import { EpochChain } from "../../src/epochs/epoch-chain.ts";
+import type { Claim } from "../../src/epochs/frames.ts";
+import { TARGET } from "../../src/frame-kinds.ts";
+import { TargetSearch, targetStatement } from "../../src/transfer/target-search.ts";
+
+const CLUSTER = "51";
+const STAKES = [1, 1, 1, 1, 2];
+const KEYS = toyKeys(Array.from({ length: 6 }, (_, member) => toyKey(member, 0)));
+const CRASH: FaultBounds = { crash: 2, byzantine: 0 };
+const BYZANTINE: FaultBounds = { crash: 1, byzantine: 1 };
+const CLAIM: Claim = { first: 0, last: 20, bytes: 0, digest: "00", point: new Uint8Array(0) };
+
+const signaturesOf = (members: readonly number[], statement: Uint8Array) =>
+  new Map(members.map((member) => [member, KEYS.sign(toyKey(member, 0), statement)]));
+
+/** The chain of member 0 in the first epoch, and the end of that epoch. The next epoch lacks member 4. */
+function create(fault: FaultBounds): { epochs: EpochChain; end: EpochEnd } {
+  const members = STAKES.map((stake, at) => ({ name: `m${at}`, stake, publicKey: toyKey(at, 0) }));
+  const first = firstEpoch({ members, fault });
+  const next: Epoch = {
+    ...first,
+    epoch: 1,
+    start: 10,
+    members: first.members.slice(0, 4),
+    fault: { ...fault, crash: 1 - fault.byzantine },
+  };
+  return { epochs: new EpochChain(CLUSTER, first, toyKeys([toyKey(0, 0)])), end: { next, time: 1, digest: "00" } };
+}
+
+const certificateOf = (end: EpochEnd, signers: readonly number[], signed = end, cluster = CLUSTER): Uint8Array =>
+  encodeEpochCertificate({ ...end, signatures: signaturesOf(signers, epochEndStatement(cluster, signed)) });
+
+describe.each([CRASH, BYZANTINE])("an epoch certificate with %j", (fault) => {
+  const { end, epochs } = create(fault);
+
+  it.each([
+    ["four of six stake", certificateOf(end, [1, 2, 4]), "valid"],
+    ["three of six stake", certificateOf(end, [1, 2, 3]), "false"],
+    ["three of six stake and a stranger", certificateOf(end, [1, 2, 3, 5]), "false"],
+    ["signatures for another state", certificateOf(end, [1, 2, 4], { ...end, digest: "01" }), "false"],
+    [
+      "signatures for another last commit",
+      certificateOf(end, [1, 2, 4], { ...end, next: { ...end.next, start: 9 } }),
+      "false",
+    ],
+    ["signatures for another cluster", certificateOf(end, [1, 2, 4], end, "52"), "false"],
+    ["the number of a later epoch", certificateOf({ ...end, next: { ...end.next, epoch: 2 } }, [1, 2, 4]), "other"],
+  ])("is checked for %s", (_, certificate, validity) => {
+    expect(epochs.check(certificate)).toBe(validity);
+  });
+
+  it("is assembled only from valid signatures of a quorum", () => {
+    const { epochs } = create(fault);
+    const signatures = signaturesOf([1, 2, 3], epochEndStatement(CLUSTER, end));
+    epochs.sign(end);
+    for (const member of [1, 2]) epochs.signed(member, signatures.get(member)!);
+    epochs.signed(4, signatures.get(3)!);
+    expect(epochs.assemble()).toBeUndefined();
+    epochs.signed(3, signatures.get(3)!);
+    expect([...decodeEpochCertificate(epochs.assemble()!)!.signatures.keys()]).toEqual([0, 1, 2, 3]);
+  });
+
+  it("that removes a key demands a new proof of the state", () => {
+    const { epochs } = create(fault);
+    epochs.add(certificateOf(end, [1, 2, 4]));
+    expect([epochs.distrusting.epoch, epochs.provenDigest]).toEqual([1, "00"]);
+  });
+});
+
+describe("in the second epoch of a cluster with a Byzantine member", () => {
+  const { end, epochs } = create(BYZANTINE);
+  epochs.add(certificateOf(end, [1, 2, 4]));
+
+  it.each<[string, readonly number[], number, Claim, boolean]>([
+    ["two members", [1, 2], 1, CLAIM, true],
+    ["one member", [1], 1, CLAIM, false],
+    ["a member and a removed one", [1, 4], 1, CLAIM, false],
+    ["two members that have missed the end of the first epoch", [1, 2], 0, CLAIM, false],
+    ["two members for other commits", [1, 2], 1, { ...CLAIM, digest: "01" }, false],
+  ])(
+    "the signatures of %s prove commits only if one is honest and means them",
+    (_, signers, epoch, signed, expected) => {
+      expect(isProven(epochs, KEYS, CLAIM, signaturesOf(signers, statementOf(KEYS, epoch, signed)))).toBe(expected);
+    },
+  );
+
+  it.each<[string, readonly number[], { id?: number; epoch?: number; claim?: Claim }, boolean]>([
+    ["two members", [1, 2], {}, true],
+    ["one member", [1], {}, false],
+    ["one member twice", [1, 1], {}, false],
+    ["a member and a removed one", [1, 4], {}, false],
+    ["two members for an earlier request", [1, 2], { id: 0 }, false],
+    ["two members that have missed the end of the first epoch", [1, 2], { epoch: 0 }, false],
+    ["two members with a state of the first epoch", [1, 2], { claim: { ...CLAIM, last: 10, digest: "01" } }, false],
+  ])("the offers of %s prove a snapshot only if one is honest and recent", (_, signers, changes, expected) => {
+    const { claim = CLAIM, epoch = 1, id = 1 } = changes;
+    const ports = { epochs, keys: KEYS, trace: () => undefined, sources: () => [1, 2, 3, 4], send: () => undefined };
+    const search = new TargetSearch(ports);
+    const need = { indexMin: 1, needsPoint: false };
+    search.run(0, need);
+    for (const member of signers) {
+      const signature = KEYS.sign(toyKey(member, 0), targetStatement(KEYS, epoch, claim, id));
+      search.received(member, { kind: TARGET, id: 1, claim, isHeld: false, signature });
+    }
+    expect((search.run(1, need) ?? search.run(search.wakeAt, need)) !== undefined).toBe(expected);
+  });
+});

@@ -1,0 +1,117 @@
+// Rules 18 and 19 of docs/safety.md: what a member does after it has lost its disk.
+import { describe, expect, it } from "vitest";
+import { FRONTIER, FRONTIER_REQUEST, RECOVERY, RECOVERY_REQUEST } from "../../src/frame-kinds.ts";
+import { ScriptedCluster, type Setup } from "./scripted-cluster.ts";
+
+/** Member 0 has lost its disk, and has the first five rounds of the others. */
+function afterLoss(setup?: Setup): ScriptedCluster {
+  const cluster = new ScriptedCluster(setup);
+  cluster.restart("lost-disk");
+  cluster.sendRounds(1, 5);
+  return cluster;
+}
+
+function reply(cluster: ScriptedCluster, from: number, round: number): void {
+  cluster.send(from, { kind: RECOVERY, round, rounds: cluster.committee.members.map(() => 0) });
+}
+
+/** The number of read barriers and recoveries that member 0 answers now. */
+function answers(cluster: ScriptedCluster): number {
+  const count = (): number => cluster.messages(FRONTIER).length + cluster.messages(RECOVERY).length;
+  const before = count();
+  cluster.send(1, { kind: FRONTIER_REQUEST, id: 1 });
+  cluster.send(1, { kind: RECOVERY_REQUEST, needsRounds: false });
+  return count() - before;
+}
+
+describe("a member that has lost its disk", () => {
+  it.each<[string, Setup, readonly number[], number]>([
+    ["crash mode", {}, [5, 2], 8],
+    ["crash mode, if the highest round is the last answer", {}, [2, 5], 8],
+    ["Byzantine mode", { byzantine: true }, [2, 5, 3], 9],
+  ])("leaves out the rounds in which it could contradict itself in %s", (_, setup, rounds, first) => {
+    const cluster = afterLoss(setup);
+    for (const [at, round] of rounds.entries()) reply(cluster, at + 1, round);
+    cluster.sendRounds(6, 10);
+    expect(cluster.ownBlocks[0]).toMatchObject({ round: first, recovered: true });
+  });
+
+  it.each<[string, Setup, readonly number[]]>([
+    ["crash mode", {}, [1, 1]],
+    ["Byzantine mode", { byzantine: true }, [1, 2, 2]],
+    ["a committee with unequal stakes", { stakes: [3, 1, 1, 1, 3] }, [1, 2, 3]],
+  ])("makes no block before a read quorum of other members has answered in %s", (_, setup, members) => {
+    const cluster = afterLoss(setup);
+    for (const member of members) reply(cluster, member, 5);
+    cluster.sendRounds(6, 12);
+    expect(cluster.ownRounds).toEqual([]);
+  });
+
+  it("answers no barrier and no recovery until its first new block is durable", () => {
+    const cluster = afterLoss();
+    expect(answers(cluster)).toBe(0);
+    for (const member of [1, 2]) reply(cluster, member, 5);
+    expect(answers(cluster)).toBe(0);
+    cluster.holdsSyncs = true;
+    cluster.sendRounds(6, 8);
+    expect([cluster.runtime.status().isWriting, answers(cluster), cluster.runtime.availability]).toEqual([
+      true,
+      0,
+      "recovering",
+    ]);
+    cluster.holdsSyncs = false;
+    cluster.run();
+    expect(answers(cluster)).toBe(2);
+  });
+
+  it.each(["asks", "waits for its round", "writes its first block"])(
+    "asks again if it restarts while it %s",
+    (step) => {
+      const cluster = afterLoss();
+      if (step !== "asks") for (const member of [1, 2]) reply(cluster, member, 5);
+      cluster.holdsSyncs = true;
+      if (step === "writes its first block") cluster.sendRounds(6, 8);
+      cluster.holdsSyncs = false;
+      cluster.restart("power-loss");
+      cluster.sendRounds(1, 12);
+      expect([cluster.ownRounds, answers(cluster)]).toEqual([[], 0]);
+    },
+  );
+
+  it("does not end its recovery with an old own block that another member sends", () => {
+    const cluster = afterLoss();
+    cluster.send(1, cluster.proposal(0, 3, { previous: 0, recovered: true }));
+    cluster.restart("kill");
+    cluster.sendRounds(6, 12);
+    expect([cluster.head(0), cluster.ownRounds, answers(cluster)]).toEqual([3, [], 0]);
+  });
+
+  it("signs nothing before it has the answers", () => {
+    const cluster = afterLoss({ byzantine: true });
+    expect(cluster.signs(1, cluster.proposal(1, 6))).toBe(false);
+  });
+
+  it.each([false, true])(
+    "signs no block of a round in which it may have signed another one; with a restart: %s",
+    (restarts) => {
+      const cluster = afterLoss({ byzantine: true });
+      for (const member of cluster.others) reply(cluster, member, 5);
+      if (!restarts) expect(cluster.signs(1, cluster.proposal(1, 6, { time: 2 }))).toBe(false);
+      cluster.sendRounds(6, 9);
+      if (restarts) cluster.restart("power-loss");
+      cluster.sendRounds(6, 9);
+      // The member may have signed a block of round 6, over which this proposal would pass.
+      expect(cluster.signs(2, cluster.proposal(2, 10, { parents: [1, 3], previous: 5 }))).toBe(false);
+      expect(cluster.signs(3, cluster.proposal(3, 6, { time: 2 }))).toBe(false);
+      expect(cluster.signs(1, cluster.proposal(1, 10))).toBe(true);
+    },
+  );
+});
+
+it("a member that gets an own block which its block log lacks begins a recovery", () => {
+  const cluster = new ScriptedCluster();
+  cluster.post(1, cluster.proposal(0, 1));
+  expect(answers(cluster)).toBe(0);
+  cluster.sendRounds(1, 5);
+  expect([cluster.runtime.availability, cluster.ownRounds]).toEqual(["recovering", []]);
+});
