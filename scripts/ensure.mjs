@@ -35,6 +35,7 @@ const tasks = {
     return tasks.test();
   },
   "test:long": () => [node(join(root, "scripts/campaigns/run.ts"), ...rest)],
+  "test:mutations": () => [node(join(root, "scripts/mutations/run.ts"), ...rest)],
   "test:redis": () => [node(join(root, "scripts/redis-tests/run.ts"), ...rest)],
   "test:bullmq": () => [node(join(root, "scripts/bullmq-tests.ts"), ...rest)],
   "test:etcd": () => [node(join(root, "services/etcd/test/programs/run.ts"), ...rest)],

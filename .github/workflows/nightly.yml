@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        name: [simulator, canaries, machine, votes, workers, members, transfers, outages, upgrade, log, differential, power]
+        name: [simulator, canaries, machine, votes, workers, members, transfers, outages, forgeries, upgrade, log, differential, power]
     env:
       COMMAND: npm run test:long -- ${{ matrix.name }} --from ${{ needs.seed.outputs.day }}00000
     steps:
@@ -100,6 +100,19 @@ jobs:
           name: soak-${{ matrix.mode }}
           path: .campaign/soak
           include-hidden-files: true
+  mutations:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    env:
+      COMMAND: npm run test:mutations
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "24"
+      - run: bash -c "$COMMAND"
+      - if: failure()
+        run: echo "::error::To repeat this job, run $COMMAND"
   slither:
     runs-on: ubuntu-latest
     timeout-minutes: 20
