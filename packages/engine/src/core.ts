@@ -5,8 +5,8 @@
 // round that its author already has. These references and lists are the only votes. Every replica derives the same commits from this
 // graph by itself, so the protocol has no leader and no message that announces a decision.
 //
-// To learn the protocol, read `dag/rules.ts`, `order/decider.ts`, `order/committer.ts`, `order/reads.ts` and `sync/recovery.ts`, in
-// this order. Their comments cite the rules of docs/safety.md by number.
+// To learn the protocol, read `dag/rules.ts`, `Dag.add`, `order/decider.ts`, `order/committer.ts`, `order/reads.ts`,
+// `sync/recovery.ts` and `byzantine/signer.ts`, in this order. Their comments cite the rules of docs/safety.md by number.
 
 import { type AuthorIndex, allocateBytes, type Committee, invariant, type Millis, type Round } from "@quorate/core";
 import { Block, headerBytesMax, NO_DIGEST, STAMP_MAX, withSignatures, writeHeader } from "./dag/block.ts";
@@ -244,6 +244,8 @@ export class EpochCore {
    *
    * Other replicas may have counted these votes, and have committed a slot with them. A block without the references would be
    * a blame for the same slot. The blocks are usually here, but a snapshot empties the DAG, and the member must then fetch them again.
+   * The member lacks its newest block only if that block lies below the horizon of a checkpoint (rule 17), or after a lost disk, when
+   * its next block leaves out that round (rule 19).
    */
   #canRepeatVotes(round: Round): boolean {
     const { newest } = this.own;
@@ -354,7 +356,7 @@ export class EpochCore {
   }
 
   /**
-   * Byzantine mode: whether a block of this round skips this many rounds that it needs the flag `recovered`. A member
+   * Byzantine mode: whether a block of this round skips so many rounds that it needs the flag `recovered`. A member
    * that lost its disk in between must assume that it signed blocks of this author in the skipped rounds.
    */
   leavesOutRounds(round: Round): boolean {

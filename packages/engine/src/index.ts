@@ -1,4 +1,4 @@
-// The public surface of the engine.
+// The public surface of the engine. To learn the protocol, begin with `core.ts`.
 export { Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
 export { commandsOf } from "./dag/payload.ts";
 export { type Replayed, replayLog } from "./epochs/replay.ts";

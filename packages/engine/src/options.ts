@@ -14,7 +14,7 @@ import {
 export interface Rules {
   /** A commit orders blocks of at most this many rounds below its anchor (`D` in the protocol). */
   readonly gcDepth: Round;
-  /** A parent is at most this many rounds below its child (`W`). At most half of `gcDepth`. */
+  /** A member takes a block of another member as a parent at most this many rounds later (`W`). At most half of `gcDepth`. */
   readonly weakDepth: Round;
   /** Bytes of the commands of one block, their lengths included. */
   readonly payloadBytesMax: number;

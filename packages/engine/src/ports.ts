@@ -74,6 +74,9 @@ export interface Links {
    * Queues a frame. The bytes do not change afterwards. Frames of one channel arrive whole and in order; if a frame is lost,
    * the link goes down and comes up again (`Runtime.linkDown`, `Runtime.linkUp`). If members may be Byzantine, the link must
    * also go down when too much is queued for a member that does not read.
+   *
+   * A link joins two processes. A frame that is queued for one link must never arrive on a later one, because barriers and recoveries
+   * take each answer for one to a request of this process.
    */
   send(to: AuthorIndex, channel: Channel, frame: Uint8Array): void;
   /** Ends an iteration: writes all queued frames, one write for each connection. */

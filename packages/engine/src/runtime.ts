@@ -331,7 +331,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     else this.#certifier.receive(block, from, this.#now);
   }
 
-  /** Whether this many blocks wait for the state's disk that the replica must drop new ones. */
+  /** Whether so many blocks wait for the state's disk that the replica must drop new ones. */
   get #isFull(): boolean {
     return this.#progress === "waiting" && this.#core.dag.bytes > 2 * this.#options.tuning.blockBytesMax;
   }
@@ -505,7 +505,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   /**
-   * Whether the state may answer reads (safety.md, rule 22). A barrier asks only the members of this epoch. After its last commit, the
+   * Whether the state may answer reads (safety.md, rule 23). A barrier asks only the members of this epoch. After its last commit, the
    * next epoch may have acknowledged writes of which those members know nothing.
    */
   get isOpenToReads(): boolean {
@@ -600,7 +600,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   /**
-   * Whether the commit follows the last one of the epoch (safety.md, rule 22). The graph goes on for some rounds, but the next epoch
+   * Whether the commit follows the last one of the epoch (safety.md, rule 23). The graph goes on for some rounds, but the next epoch
    * gives the same indexes to other commits. So the runtime discards these commits, and their commands move to the next epoch.
    */
   isBeyondEpoch({ index }: EngineCommit): boolean {
@@ -701,9 +701,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         this.#clock.measured(from, wall, now, trip, this.#ports.loop.wall());
         this.#clock.counted(from, message.count, now);
         this.#clock.reported(from, message.majority, now);
-        // The replica makes no block before it has the heads of a quorum, so it detects a truncated block log in time. In
-        // Byzantine mode a report proves nothing; only the block does. There, no member signs a second block of a
-        // round.
+        // A block log that has lost synced records is outside the model of safety.md, and this check only finds the usual cases. It
+        // comes before the first own block, because the cluster's clock needs the heads of a quorum (`ClusterClock.time`). In
+        // Byzantine mode a report proves nothing, so only the block itself counts there.
         if (this.#certifier === undefined) core.own.reported(rounds[core.self]!);
         this.#catchUp.reported(from, rounds);
         this.#comparison.reported(from, digestIndex, digest);

@@ -15,7 +15,7 @@
 // applies no commit and answers no read. The member signs the sealed state as soon as that state is durable, even directly after
 // a restart. Only the signatures of a quorum stop the runtime.
 //
-// Rules 22 to 26 of docs/safety.md give the reasons.
+// Rules 23 to 28 of docs/safety.md give the reasons.
 
 import {
   type CommitIndex,
@@ -456,7 +456,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Whether the next frame on this channel belongs to the newest epoch (safety.md, rule 24). Messages carry no epoch, and each
+   * Whether the next frame on this channel belongs to the newest epoch (safety.md, rule 25). Messages carry no epoch, and each
    * epoch counts its rounds from 1. So a late answer from the epoch before would pass a read barrier or end a recovery with a
    * round of another graph.
    */
@@ -632,7 +632,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Whether this replica may vouch for its state with a signature (safety.md, rule 26). Other replicas rely on one honest signer,
+   * Whether this replica may vouch for its state with a signature (safety.md, rule 28). Other replicas rely on one honest signer,
    * so an honest signature of an unproven state would spread that state.
    */
   get #maySign(): boolean {
@@ -661,7 +661,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Proves or discards a state that has reached an epoch which distrusts earlier keys (safety.md, rule 26). The state stays only
+   * Proves or discards a state that has reached an epoch which distrusts earlier keys (safety.md, rule 28). The state stays only
    * if it has the digest in the certificate before that epoch, or if a committee since then has attested it.
    */
   #proveState(): void {
@@ -831,7 +831,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Signs the end of the epoch, and makes the certificate when a quorum has signed (safety.md, rule 23).
+   * Signs the end of the epoch, and makes the certificate when a quorum has signed (safety.md, rule 24).
    *
    * The signature says that this member has the last state on its disk. The certificate stops all runtimes of the epoch, so nothing
    * decides its last commits again. If the signers held the state only in memory, a loss of power could leave no replica with it.
@@ -845,10 +845,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#trace("end-signed", { epoch: this.epoch.epoch, commit: index });
     }
     if (epochs.ownSignature === undefined) return;
-    invariant(this.#durable.index >= index, "rule 23: the end of an epoch is signed before its state is durable");
+    invariant(this.#durable.index >= index, "rule 24: the end of an epoch is signed before its state is durable");
     const certificate = epochs.assemble();
     if (certificate === undefined) return;
-    invariant(epochs.check(certificate) === "valid", "rule 23: an own epoch certificate is invalid");
+    invariant(epochs.check(certificate) === "valid", "rule 24: an own epoch certificate is invalid");
     this.#endEpoch(certificate);
   }
 
@@ -1024,7 +1024,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Whether this replica may take part in the newest epoch (safety.md, rule 24).
+   * Whether this replica may take part in the newest epoch (safety.md, rule 25).
    *
    * The first state of the epoch must be durable, because the old members leave as soon as a quorum of the new ones runs. After
    * a loss of power, no replica might have that state. A state of a later epoch waits for the certificates that lead to it.
@@ -1049,8 +1049,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   #becomeRunning(): void {
     const { committee, epoch, last } = this.#epochs;
-    invariant(this.#durable.index >= epoch.start, "rule 24: an epoch starts before its first state is durable");
-    invariant(this.isStateProven && !this.isStateDiscarded, "rule 26: an epoch starts with an unproven state");
+    invariant(this.#durable.index >= epoch.start, "rule 25: an epoch starts before its first state is durable");
+    invariant(this.isStateProven && !this.isStateDiscarded, "rule 28: an epoch starts with an unproven state");
     const self = this.#epochs.self!;
     const { keys, links, blockLog, loop, machine } = this.#ports;
     const { rules, tuning } = this.#options;
@@ -1101,7 +1101,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     });
   }
 
-  /** Whether a quorum of the newest epoch has its first state on disk. */
+  /**
+   * Whether a quorum of the newest epoch has its first state on disk (safety.md, rule 26). Only then may a removed member leave.
+   * Before, the removed members may have the only copies of that state.
+   */
   get hasNextEpochStarted(): boolean {
     const { committee, epoch } = this.#epochs;
     return stakeOf(epoch, [...this.#started]) >= committee.thresholds.quorum;

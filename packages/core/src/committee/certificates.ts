@@ -56,7 +56,7 @@ export function decodeEpochCertificate(bytes: Uint8Array): EpochCertificate | un
 }
 
 /**
- * Whether a quorum of this epoch has signed the certificate as its end (safety.md, rule 23). With less stake, all signers could be
+ * Whether a quorum of this epoch has signed the certificate as its end (safety.md, rule 24). With less stake, all signers could be
  * faulty. They could then name a false committee, or take the only copies of the last state with them.
  */
 export function isCertificateOf(cluster: string, epoch: Epoch, certificate: EpochCertificate, verify: Verify): boolean {

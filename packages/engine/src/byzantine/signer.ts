@@ -2,8 +2,9 @@
 //
 // A block counts only with the signatures of a quorum, and two quorums share an honest member. An honest member signs the blocks of
 // an author in the order of their rounds, and only if they keep the rules of the graph (`dag/rules.ts`). So for any two certified
-// blocks of an author, one honest member has checked the later one against the earlier one. A Byzantine author can therefore do no
-// more harm to the graph than an author that crashes, and both fault models use the same rule for decisions.
+// blocks of an author, one honest member has checked that the later one continues the chain from the earlier one's round or above.
+// If they lie in consecutive rounds, it has also checked that the votes are repeated. A Byzantine author can therefore do no more harm
+// to the graph than an author that crashes and loses its disk, and both fault models use the same rule for decisions.
 
 import {
   type AuthorIndex,

@@ -169,8 +169,9 @@ export class BlockManager {
   /** Whether the block keeps those rules of `rules.ts` that its header and its author's previous block show. */
   isValid(block: Block): boolean {
     if (!hasParentQuorum(block, this.#committee)) return false;
-    if (block.previous !== block.round - 1 || block.recovered) return true;
+    if (block.previous !== block.round - 1) return true;
     const before = this.#dag.get(block.previous, block.author);
+    // A block that is accepted has all its parents, except below the horizon, where no decision is left to make.
     return before === undefined || repeatsVotes(before, block);
   }
 }

@@ -16,7 +16,7 @@ export class RoundState {
   readonly blocks: (Block | undefined)[];
   /** Stake of the authors that have a block here. */
   stake = 0;
-  /** Final decisions of the slots, by author. */
+  /** The decisions on the slots, by author. They are final until the owners of the slots change. */
   readonly decisions: Uint8Array;
   /**
    * The block of the first slot from this round on that is not skipped, if that slot is committed. Set by `Decider`.

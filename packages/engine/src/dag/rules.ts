@@ -36,7 +36,7 @@ export function continuesChain(last: Round, block: Pick<Block, "previous" | "rec
  * for most commits. Such a vote is a promise of that reference. If the author's next block left the reference out, the author would
  * count as a vote at one replica and as a blame at another, and the same slot could be both committed and skipped. The author may
  * also make no block in the next round. It then counts neither as a blame nor towards a parent quorum of that round, so each
- * quorum of that round must still include enough of the other voters.
+ * quorum of that round includes more of the other voters instead.
  */
 export function repeatsVotes(before: Block, { strongParents }: Block): boolean {
   return before.sameRoundVotes.every((word, at) => (word & ~strongParents[at]!) === 0);

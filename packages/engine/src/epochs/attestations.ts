@@ -49,7 +49,7 @@ export function suffices({ epoch }: EpochChain, signatures: Signatures): boolean
 }
 
 /**
- * Whether more than f stake of the newest epoch has signed the claim (safety.md, rule 25). One signer is then honest, and has applied
+ * Whether more than f stake of the newest epoch has signed the claim (safety.md, rule 27). One signer is then honest, and has applied
  * these commits itself. A follower has no graph, so with less stake the Byzantine members could give it any commits.
  */
 export function isProven(epochs: EpochChain, keys: Keys, claim: Claim, signatures: Signatures): boolean {

@@ -1,6 +1,6 @@
 // The chain of epoch certificates from the genesis to the newest epoch, and the signatures for the next certificate.
 //
-// An epoch certificate needs a quorum, even in crash mode (safety.md, rule 23). The signers then include an honest member that stays
+// An epoch certificate needs a quorum, even in crash mode (safety.md, rule 24). The signers then include an honest member that stays
 // up and holds the last state of the epoch. With fewer signers, the only holder could crash after the other members have stopped
 // their runtimes.
 import {

@@ -1,7 +1,7 @@
 // The commands and reads of clients between two runtimes.
 //
 // A command in a block of the old epoch may still be ordered up to the last commit of that epoch. If it is not, it is certainly
-// not applied, and moves to the next runtime with all later commands, in their order.
+// not applied, and moves to the next runtime with all later commands, in their order (safety.md, rule 22).
 import type { MemberNumber, Millis } from "@quorate/core";
 import type { Rules, Tuning } from "../options.ts";
 import type { Read, Ticket } from "../ports.ts";

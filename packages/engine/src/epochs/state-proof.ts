@@ -1,4 +1,4 @@
-// Records in the block log under which epoch's rule the state of this replica is proven (safety.md, rule 26).
+// Records in the block log under which epoch's rule the state of this replica is proven (safety.md, rule 28).
 //
 // A replica takes a state if more than f stake of its newest epoch has signed it. A later epoch can remove one of those keys, or
 // can tolerate more Byzantine stake. The state may then stem from an attacker, and needs a new proof. The round of a proof's record

@@ -2,10 +2,10 @@
 // equivocation, with one addition: a vote within the round counts too.
 //
 // A slot is a member's place in a round r. A member *votes* for the slot's block if its block of round r + 1 references that block,
-// or if its block of round r lists it. A *blame* is a block of round r + 1 without that reference. With n stake in total, of which
-// d = f + c may fail, the thresholds are:
+// or if its block of round r lists it. A *blame* is a block of round r + 1 without that reference. Of n stake in total, f may be
+// Byzantine and c more may be down, with n ≥ 3f + 2c + 1. With d = f + c, the thresholds are:
 //
-//   quorum = n − d        skip = 2d + 1        link = n − 2d
+//   quorum = n − d        skip = 2d + 1        link = n − 2d        read quorum = 2f + c + 1
 //
 // Replicas see different parts of the same graph, so one replica may decide a slot directly and another one indirectly. The comments
 // below show that the results are equal. Theorem 1 of docs/safety.md has the whole proof. A decision depends only on the graph and on
@@ -72,8 +72,10 @@ export class Decider {
    * The direct rule (safety.md, rule 6). `next` is the author's first block above the round.
    *
    * A quorum of votes commits the slot, and `skip` blames skip it. Both cannot happen, because quorum + skip > n, and no member both
-   * votes and blames: it has one block in round r + 1, and that block repeats its votes of round r (`repeatsVotes`). The slot is also
-   * skipped if the author's chain passes over the round, because then it has no block for which a member could vote.
+   * votes and blames: it has one block in round r + 1, and that block repeats its votes of round r (`repeatsVotes`). Fewer blames
+   * would do for that, but `skip` must also exclude an indirect commit.
+   *
+   * The slot is also skipped if the author's chain passes over the round, because then it has no block for which a member could vote.
    */
   #decideDirectly({ blocks, round }: RoundState, author: AuthorIndex, next: Block | undefined): Decision {
     const block = blocks[author];

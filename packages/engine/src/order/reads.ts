@@ -1,13 +1,18 @@
 // Linearizable reads without a write to the log (safety.md, rule 21 and theorem 3).
 //
-// A read must see each commit that any replica made before the read began. Such a commit goes back to a block Z for which a quorum
-// has voted: Z is its anchor, or a later anchor that has this one in its history. So all blocks of the commit are in the history of Z.
+// A read must see each commit that any replica made before the read began. The commit's slot was committed directly, or through a
+// chain of anchors that ends with a slot that was. So a quorum has voted for some block Z that has the commit's blocks in its history.
 //
-// A *barrier* asks the members for the round of their newest block, after the read has begun. A *read quorum* of answers includes an
-// honest member that has voted for Z. That member's newest block has Z in its history, unless it is the very block that cast the vote
-// within the round of Z. Then it only lists Z. So the barrier waits for each answer until the named block and the blocks that it
-// lists have arrived, and until this replica has ordered all unordered blocks in their histories. All replicas make the same commits,
-// so this replica has then made the commit in question. When its state includes that commit, it answers from that state.
+// A *barrier* asks the members for the round of their newest block, after the read has begun. A *read quorum* is so much stake that it
+// shares an honest member with each quorum (`order/decider.ts` has the thresholds). So one answer comes from an honest voter for Z.
+// - If that member's newest block lies in the round of Z, it is the vote, and lists Z.
+// - If it lies one round later, it references Z (`repeatsVotes`). A member that has lost its disk makes no block in that round.
+// - If it lies later still, its history has a quorum of the round after Z, and one of those blocks is a voter's and references Z.
+//   This does not depend on the member's own chain, which may be broken.
+//
+// So the barrier waits for each answer until the named block and the blocks that it lists have arrived, and until this replica has
+// ordered all unordered blocks in their histories. All replicas make the same commits, so this replica has then made the commit in
+// question. When its state includes that commit, it answers from that state.
 //
 // A Byzantine member can name a block that does not exist, or that no commit will order. So each answer is checked separately, and
 // any answers of a read quorum pass the barrier.
@@ -45,6 +50,7 @@ export class Reads {
   readonly #send: (to: AuthorIndex, message: Message) => void;
   #reads: Read[] = [];
   #barriers: Barrier[] = [];
+  /** The ids begin again with each process and epoch. No answer crosses either boundary (`Links`, and safety.md, rule 25). */
   #lastId = 0;
   /** Reads whose barrier is passed, in their order. */
   #passed: Read[] = [];
@@ -142,6 +148,7 @@ export class Reads {
     const answered = committee.stakes.reduce((sum, stake, member) => sum + (barrier.unordered[member] ? stake : 0), 0);
     barrier.isStalled = answered >= committee.thresholds.readQuorum;
     barrier.resendAt = now + RESEND_MS;
+    // A member that recovers has no barriers: the runtime fails all reads when a recovery or a restore begins.
     barrier.rounds[self] = own.durableRound;
     for (const [member, unordered] of barrier.unordered.entries())
       if (pacemaker.linked[member] && unordered === undefined)

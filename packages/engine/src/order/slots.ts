@@ -9,7 +9,7 @@ import type { Rules } from "../options.ts";
 /** Rounds directly below an anchor are not counted: a single author chooses which votes it shows there. */
 export const SLOT_LAG = 3;
 
-/** Rounds from a slot to the first one that may decide it. */
+/** Rounds from a slot to the first one that may be its anchor, and so decide it indirectly. */
 export const WAVE = 2;
 
 export class Slots {

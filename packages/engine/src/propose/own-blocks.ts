@@ -141,6 +141,7 @@ export class OwnBlocks {
   /** Takes another member's report that it has an own block of this round. */
   reported(round: Round): void {
     const chain = this.#chain;
+    // After a broken chain, an earlier block does no harm if the next one lies two rounds above it (safety.md, rule 4).
     if (chain.kind !== "unknown" && round > (chain.kind === "broken" ? chain.roundMin - 2 : this.#round))
       this.#isLogShort = true;
   }
@@ -201,6 +202,9 @@ export class OwnBlocks {
   /**
    * Resubmits the commands of own blocks at or below the horizon. If later own commands were ordered first, the earlier
    * commands fail instead. While later own commands can still be ordered, the earlier commands wait.
+   *
+   * No commit can order a block at or below the horizon (safety.md, rule 22). Above it, a late commit could still order the first
+   * block, and the commands would be applied twice.
    */
   submitAgain(horizon: Round): void {
     const unordered = this.#unordered;

@@ -40,7 +40,8 @@ const REQUEST_MS = 5 * RESEND_MS;
 
 /**
  * The highest round in which a member can have made or signed a block before it lost its disk (safety.md, rule 19). `highest` is the
- * highest round that a read quorum of other members has named for its own blocks since the loss.
+ * highest round that a read quorum of other members has named for its own blocks since the loss. An answer needs no id to be that
+ * fresh, because a process gets no frame that was sent to an earlier one (`Links`) or in another epoch (rule 25).
  *
  * A block of round x references a quorum of round x − 1, whose blocks were durable at their authors. That quorum shares an honest
  * member with the read quorum, and that member has named at least x − 1. So x is at most `highest` + 1.
@@ -48,7 +49,8 @@ const REQUEST_MS = 5 * RESEND_MS;
 const lastUsedRound = (highest: Round): Round => highest + 1;
 
 /**
- * The lowest round for the first block after a lost disk: three rounds above `highest` (safety.md, rule 19).
+ * The lowest round for the first block after a lost disk (safety.md, rule 19). It is `highest` + 3 in crash mode, which is all that
+ * safety needs, and `highest` + 4 in Byzantine mode.
  *
  * The member may have a block in round `highest` + 1, so a second one there would be an equivocation. It must also leave out the round
  * after it. The lost block may list other blocks of its round, and always votes for itself. It can still reach a replica, which then
@@ -56,8 +58,10 @@ const lastUsedRound = (highest: Round): Round => highest + 1;
  * does not know them. So that block could blame a committed slot, and let an anchor skip it. A block two rounds later casts no vote
  * and no blame for those slots.
  *
- * In Byzantine mode the member leaves out one more round, for progress alone. It cannot sign some proposals up to round `highest` + 2.
- * Their authors withdraw them, and then need a parent quorum in round `highest` + 3.
+ * The further round in Byzantine mode serves progress. The member cannot sign a proposal up to round `highest` + 1, nor one of the
+ * next round whose author has left that round out. Such an author withdraws its proposal, and for its next block it needs a quorum of
+ * round `highest` + 3 that does not include itself. A member counts as failed until its recovery ends. If that happened in round
+ * `highest` + 3, another member could fail before this quorum exists. A block in round `highest` + 4 proves that it exists.
  */
 const firstSafeRound = (highest: Round, isByzantine: boolean): Round => lastUsedRound(highest) + (isByzantine ? 3 : 2);
 
@@ -164,7 +168,7 @@ export class Recovery {
     if (state.kind === "asking") {
       const highest = this.#highestRound(state.replies);
       if (highest !== undefined) this.#becomeRejoining(highest);
-    } else if (state.kind === "writing" && this.#core.own.durableRound >= state.round) this.#end(state.round);
+    } else if (state.kind === "writing" && this.#blockLog.isDurable(this.#position)) this.#end(state.round);
     if (!this.isActive || now < this.#askAt) return;
     this.#askAt = now + RESEND_MS;
     for (const [member, isLinked] of this.#core.pacemaker.linked.entries())

@@ -207,7 +207,7 @@ export class StateCopy {
   }
 
   /**
-   * Whether these bytes of a source are those of the manifest (safety.md, rule 25). The digest of the whole state would also show a
+   * Whether these bytes of a source are those of the manifest (safety.md, rule 27). The digest of the whole state would also show a
    * false chunk, but only after this replica had parsed and stored it.
    */
   isChunk(chunk: Pick<Chunk, "hash" | "size">, bytes: Uint8Array): boolean {

@@ -1,4 +1,4 @@
-// Rules 23 and 25 of docs/safety.md: whose signatures prove the end of an epoch, a commit or a state.
+// Rules 24 and 27 of docs/safety.md: whose signatures prove the end of an epoch, a commit or a state.
 import {
   decodeEpochCertificate,
   type Epoch,

@@ -1,4 +1,4 @@
-// Rules 20, 21 and 22 of docs/safety.md: what a read waits for, and how a member answers the barrier of another one.
+// Rules 20, 21 and 23 of docs/safety.md: what a read waits for, and how a member answers the barrier of another one.
 import { describe, expect, it } from "vitest";
 import { FRONTIER, FRONTIER_REQUEST } from "../../src/frame-kinds.ts";
 import { ScriptedCluster, type Setup } from "./scripted-cluster.ts";

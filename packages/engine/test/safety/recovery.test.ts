@@ -86,6 +86,15 @@ describe("a member that has lost its disk", () => {
     expect([cluster.head(0), cluster.ownRounds, answers(cluster)]).toEqual([3, [], 0]);
   });
 
+  it("does not end its recovery with a forged copy of the block that it writes", () => {
+    const cluster = afterLoss();
+    for (const member of [1, 2]) reply(cluster, member, 5);
+    cluster.holdsSyncs = true;
+    cluster.sendRounds(6, 7);
+    cluster.send(1, cluster.proposal(0, 8, { previous: 0, recovered: true }));
+    expect([answers(cluster), cluster.runtime.availability]).toEqual([0, "recovering"]);
+  });
+
   it("signs nothing before it has the answers", () => {
     const cluster = afterLoss({ byzantine: true });
     expect(cluster.signs(1, cluster.proposal(1, 6))).toBe(false);
