@@ -2,13 +2,11 @@ import { type Committee, createCommittee } from "@quorate/core";
 
 export const LETTERS: readonly string[] = [..."ABCDEFG"];
 
-export function committeeOf(members: number, crash: number, byzantine = 0): Committee {
+/** `members` is a number of members with equal stakes, or a list of stakes. */
+export function committeeOf(members: number | readonly number[], crash: number, byzantine = 0): Committee {
+  const stakes = typeof members === "number" ? Array.from({ length: members }, () => 1) : members;
   return createCommittee({
-    members: Array.from({ length: members }, (_, at) => ({
-      name: LETTERS[at] ?? `M${at}`,
-      stake: 1,
-      publicKey: new Uint8Array(0),
-    })),
+    members: stakes.map((stake, at) => ({ name: LETTERS[at] ?? `M${at}`, stake, publicKey: new Uint8Array(0) })),
     fault: { crash, byzantine },
   });
 }

@@ -1,59 +1,34 @@
 // Compares the engine's log with the oracle's on a random DAG, while its blocks arrive in random order.
-import { type BlockSpec, createRng, DagLog, type Rng } from "@quorate/sim";
-import { DEFAULT_RULES } from "../src/options.ts";
-import { committeeOf } from "./committee.ts";
-import { Oracle } from "./oracle.ts";
+import type { Committee } from "@quorate/core";
+import { createRng } from "@quorate/sim";
 import { checkPrefix, printEngine, printOracle } from "./print-log.ts";
-import { randomDag } from "./random-dag.ts";
-
-/** Blocks in a random order that respects parents. */
-function arrival(rng: Rng, blocks: readonly BlockSpec[]): BlockSpec[] {
-  const spread = rng.next() * rng.next() * 12;
-  return blocks
-    .map((block) => ({ block, at: block.round + spread * rng.next() }))
-    .sort((a, b) => a.at - b.at)
-    .map(({ block }) => block);
-}
+import { RandomView, randomGraph } from "./random-graph.ts";
 
 /** Throws if the logs differ. */
-export function compareWithOracle(seed: number): { readonly commits: number; readonly changes: number } {
+export function compareWithOracle(
+  seed: number,
+  committee?: Committee,
+): { readonly commits: number; readonly changes: number } {
   const rng = createRng(seed);
-  const [members, crash] = rng.pick([
-    [3, 1],
-    [3, 1],
-    [4, 1],
-    [5, 2],
-    [5, 1],
-  ] as const);
-  const committee = committeeOf(members, crash);
-  const weakDepth = 2 + rng.integer(4);
-  const gcDepth = Math.max(4, weakDepth + rng.integer(6));
-  const rules = {
-    ...DEFAULT_RULES,
-    gcDepth,
-    weakDepth,
-    slotDrop: 1 + rng.integer(3),
-    slotRegain: 1 + rng.integer(4),
-  };
-  const blocks = randomDag(rng, committee, { rounds: 6 + rng.integer(14), weakDepth });
-  const oracle = new Oracle(committee, rules, blocks);
+  const graph = randomGraph(rng, committee);
+  const { blocks, oracle } = graph;
   const whole = oracle.log(new Set(blocks), "bold").map(printOracle);
-  const replica = new DagLog(committee, rules);
-  const view = new Set<BlockSpec>();
-  const step = 1 + rng.integer(2 * members);
-  let count = 0;
-  for (const tip of arrival(rng, blocks)) {
-    for (const block of [...oracle.historyOf(tip)].sort((a, b) => a.round - b.round)) {
-      if (view.has(block)) continue;
-      view.add(block);
-      replica.add(block);
-    }
-    if (++count % step !== 0 && count < blocks.length) continue;
-    replica.advance();
+  const replica = new RandomView(rng, graph);
+  const step = 1 + rng.integer(2 * graph.committee.members.length);
+  for (let count = 1; !replica.isComplete; count++) {
+    replica.receive(step);
     const log = replica.commits.map(printEngine);
     checkPrefix(log, whole, `seed ${seed}: the log is not a prefix of the log of all blocks`);
-    if (count % 7 === 0 || count === blocks.length)
-      checkPrefix(oracle.log(view, "careful").map(printOracle), log, `seed ${seed}: the log is too short`);
+    if (count % 7 === 0 || replica.isComplete)
+      checkPrefix(oracle.log(replica.view, "careful").map(printOracle), log, `seed ${seed}: the log is too short`);
+  }
+  // A restart and a snapshot continue from a commit point, and may get the blocks in any other order.
+  for (const [at, { point }] of replica.commits.entries()) {
+    const restored = new RandomView(rng, graph);
+    restored.committer.restore(point);
+    while (!restored.isComplete) restored.receive();
+    const where = `seed ${seed}, restored after commit ${at + 1}`;
+    checkPrefix(restored.commits.map(printEngine), whole.slice(at + 1), where);
   }
   const changes = replica.commits.filter(({ point }) => point.ownersChanged).length;
   return { commits: whole.length, changes };

@@ -7,6 +7,29 @@ const FAULTY = 0;
 /** Shorter than the silence after which a follower leaves its source. */
 const DRIP_MS = 4_000;
 
+it.each([0, 1, 2])("a follower refuses an offer of three claims if the one at %i lacks a proof", (unproven) => {
+  const members = [0, 1, 2, 3].map((number) => ({ number, stake: 1 }));
+  const [requests, blamed] = [[] as FrameOf<typeof FOLLOW>[], [] as number[]];
+  const follower = new Follower({
+    epochs: { epoch: { epoch: 1, members, fault: { crash: 0, byzantine: 1 } } },
+    history: { index: 5 },
+    sources: () => [FAULTY],
+    isBarred: () => false,
+    send: (_: number, frame: Frame) => frame.kind === FOLLOW && requests.push(frame),
+    trace: () => undefined,
+    misbehaved: (member: number) => blamed.push(member),
+  } as never);
+  const [first, ...later] = [6, 7, 8].map((index) => ({
+    claim: { first: index, last: index, digest: "", bytes: 1, point: new Uint8Array(0) },
+    signatures: new Map(),
+  }));
+  follower.isProven = ({ claim }) => claim.first !== 6 + unproven;
+  follower.run(0, 1_000);
+  const offer = { kind: OFFER, id: requests[0]!.id, ...first!, later, isNewest: false, isLast: true, ageMs: 0 } as const;
+  follower.received(FAULTY, offer, 1);
+  expect(blamed).toEqual([FAULTY]);
+});
+
 it("a follower needs a snapshot, although a Byzantine member supplies old commits slowly", () => {
   const members = [0, 1, 2, 3].map((number) => ({ number, stake: 1 }));
   const history = { index: 5 };

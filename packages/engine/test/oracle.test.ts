@@ -20,6 +20,12 @@ describe("the engine's log", () => {
     expect(changes).toBeGreaterThan(50);
   });
 
+  it("agrees with the oracle if a mask of members needs two words", () => {
+    // The heavy members stand in both words, so each word matters for a quorum.
+    const stakes = Array.from({ length: 34 }, (_, member) => ([0, 31, 32, 33].includes(member) ? 30 : 1));
+    for (let seed = 1; seed <= scaled({ small: 1, all: 5 }); seed++) compareWithOracle(seed, committeeOf(stakes, 60));
+  });
+
   it("agrees with the oracle on the DAGs of three rounds of three members, and on all their views", () => {
     const committee = committeeOf(3, 1);
     const rules = { ...DEFAULT_RULES, gcDepth: 8, weakDepth: 4 };

@@ -8,16 +8,16 @@ const EARLIER_SEEDS = scaled({ small: 0, all: 0, long: SEEDS_MAX });
 
 /** Where the search for a seed begins, if the earlier seeds take long and detect nothing. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  "chunk-not-checked": 85,
+  "chunk-not-checked": 90,
   "copy-without-limit": 52,
-  "false-previous-digest": 46,
+  "false-previous-digest": 51,
   "link-threshold": 27,
   "no-window": 97,
   "not-woken": 56,
   "old-state-taken": 17,
   "own-blocks-dropped": 12,
   "promotion-without-check": 15,
-  "single-offer": 26,
+  "single-offer": 84,
 };
 
 /** Canaries that share a scenario need each intact run only once. */

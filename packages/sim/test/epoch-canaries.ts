@@ -33,8 +33,7 @@ export const EPOCH_CANARIES: readonly Canary[] = [
       replace(EpochChain.prototype, "stakeNeeded", 1);
       replace(EpochChain.prototype, "isValid", () => true);
     },
-    verdict: "no-progress",
-    report: /write in the next epoch: missing/,
+    report: /ends epoch 0 without a quorum of signatures/,
   },
   {
     name: "stop-before-end",

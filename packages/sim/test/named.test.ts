@@ -25,6 +25,7 @@ const SAMPLE = [
   "only-member-replaced",
   "read-after-the-end",
   "frequent-epochs",
+  "position-on-other-channel",
   "forged-commit",
   "false-chunks",
   "false-pages",

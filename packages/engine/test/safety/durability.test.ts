@@ -90,18 +90,21 @@ describe("the block log", () => {
     expect(cluster.runtime.status().round).toBe(newestCheckpoint(cluster).ownRound);
   });
 
-  it("keeps the last signature for an author that has been silent since the deleted rounds", () => {
+  // The signature lies below, at and above the horizon of a checkpoint.
+  it.each([1, 2, 3, 4, 5, 6])("keeps the last signature for an author that is silent after round %i", (signed) => {
     const cluster = new ScriptedCluster({ byzantine: true, rules: SHORT_LOG, stakes: [1, 1, 1, 1, 1, 1] });
     const parents = [1, 2, 3, 4];
-    expect(cluster.signs(5, cluster.proposal(5, 1))).toBe(true);
-    for (let round = 1; round <= 30; round++)
+    const proposal = (round: number, recovered: boolean) =>
+      cluster.proposal(5, round, { parents: round === 1 ? [] : parents, previous: 0, recovered });
+    for (let round = 1; round <= 20; round++) {
+      if (round === signed) expect(cluster.signs(5, proposal(round, false))).toBe(true);
       for (const author of parents) cluster.sendBlock(author, round, { ...TICK, parents: round === 1 ? [] : parents });
-    cluster.runtime.stateDurable(cluster.machine.index);
-    expect(cluster.records[0]!.round).toBeGreaterThan(1);
+      cluster.runtime.stateDurable(cluster.machine.index);
+    }
+    expect(cluster.records[0]!.round).toBeGreaterThan(signed);
     cluster.restart("kill");
-    // This proposal states that its author has made no block before.
-    expect(cluster.signs(5, cluster.proposal(5, 31, { parents, previous: 0 }))).toBe(false);
-    expect(cluster.signs(5, cluster.proposal(5, 31, { parents, previous: 0, recovered: true }))).toBe(true);
+    // Without the flag, the proposal states that its author has made no block before.
+    expect([false, true].map((recovered) => cluster.signs(5, proposal(21, recovered)))).toEqual([false, true]);
   });
 
   it("keeps the record of a recovery that has not ended", () => {

@@ -83,6 +83,14 @@ describe("a read", () => {
     expect(read.index).toBeUndefined();
   });
 
+  it("waits for the proposal of its own member, whose certificate other members may already have", () => {
+    const cluster = new ScriptedCluster({ byzantine: true });
+    cluster.sendBlock(1, 1, { tick: true });
+    const read = beginRead(cluster);
+    for (const member of [2, 3]) read.answer(member, 0);
+    expect([cluster.ownRounds, read.index]).toEqual([[1], undefined]);
+  });
+
   it("waits until the state includes the commits that its barrier has found", () => {
     const cluster = new ScriptedCluster();
     cluster.machine.progress = "waiting";

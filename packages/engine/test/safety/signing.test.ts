@@ -1,6 +1,7 @@
 // Rules 11 to 13 and 16 of docs/safety.md: what a member signs, and which certificates it believes.
 import { describe, expect, it } from "vitest";
-import { Block, withoutSignatures } from "../../src/dag/block.ts";
+import { Block, withoutSignatures, withSignatures } from "../../src/dag/block.ts";
+import { encodeSignatures } from "../../src/dag/certificate.ts";
 import { type Draft, ScriptedCluster } from "./scripted-cluster.ts";
 
 /** Round 1 is complete, and member 0 has signed the block of member 1, which votes for that of member 2. */
@@ -35,6 +36,26 @@ describe("a member", () => {
   ])("signs no proposal that %s", (_, round, draft) => {
     const cluster = afterFirstRound();
     expect(cluster.signs(1, cluster.proposal(1, round, draft))).toBe(false);
+  });
+
+  // A mask of members has one word for each 32 of them, and round 1 has no parents. Each check must hold at those edges too.
+  it.each([
+    [6, 1],
+    [6, 2],
+    [34, 1],
+  ])("checks the votes for each member in a committee of %i, in round %i", (members, round) => {
+    for (const voted of [2, members - 1]) {
+      const cluster = new ScriptedCluster({ byzantine: true, stakes: Array.from({ length: members }, () => 1) });
+      cluster.sendRounds(1, round - 1);
+      const voting = cluster.proposal(1, round, { votes: [voted] });
+      expect(cluster.signs(1, voting)).toBe(false);
+      for (const author of cluster.others.slice(1)) cluster.sendBlock(author, round);
+      expect(cluster.hasSigned(voting)).toBe(true);
+      cluster.send(1, cluster.certified(voting));
+      const parents = cluster.others.filter((member) => member !== voted);
+      expect(cluster.signs(1, cluster.proposal(1, round + 1, { parents }))).toBe(false);
+      expect(cluster.signs(1, cluster.proposal(1, round + 1))).toBe(true);
+    }
   });
 
   it("signs no proposal with a weak parent that has no certificate", () => {
@@ -90,6 +111,21 @@ describe("a member", () => {
     const block = cluster.certified(cluster.proposal(1, 1));
     cluster.send(2, block.with(-3, block.at(-3)! ^ 1));
     expect(cluster.head(1)).toBe(0);
+  });
+
+  it("accepts no certificate whose signatures it has checked for another block", () => {
+    const cluster = new ScriptedCluster({ byzantine: true });
+    cluster.holdsSyncs = true;
+    const [signed, forged] = [cluster.proposal(1, 1), cluster.proposal(2, 1)];
+    cluster.send(1, signed);
+    for (const member of cluster.others) cluster.send(member, cluster.signature(member, signed));
+    const moved = (member: number) => ({
+      ...cluster.signature(member, forged),
+      signature: cluster.signature(member, signed).signature,
+    });
+    const signatures = encodeSignatures(new Map(cluster.others.map((member) => [member, moved(member)])));
+    cluster.send(2, withSignatures(new Block(forged, 4).content, signatures));
+    expect([cluster.head(1), cluster.head(2)]).toEqual([1, 0]);
   });
 
   it("makes a certificate only from valid signatures of a quorum", () => {

@@ -123,13 +123,13 @@ export class Causes {
     else if (frame[0] === EPOCH_SIGNATURE && durableIndex < index)
       this.#fail(
         replica,
-        23,
+        24,
         `signs the end of epoch ${epoch.epoch} with commit ${durableIndex} of ${index} on its disk`,
       );
     else if (frame[0] === POSITION && role === "member" && durableIndex < epoch.start) {
       const position = decodeFrame(frame);
       if (position?.kind === POSITION && position.isRunning)
-        this.#fail(replica, 24, `runs epoch ${epoch.epoch} before its first state is durable`);
+        this.#fail(replica, 25, `runs epoch ${epoch.epoch} before its first state is durable`);
     } else if (frame[0] === SIGNATURE || frame[0] === FRONTIER || frame[0] === RECOVERY) {
       const message = decodeMessage(frame, epoch.members.length);
       if (message?.kind === SIGNATURE) this.#checkSignature(replica, epoch, message.digests);
@@ -149,7 +149,7 @@ export class Causes {
       return signature !== undefined && verify(publicKey, statement, signature);
     };
     if (!isQuorum(epoch, hasSigned))
-      this.#fail(replica, 23, `ends epoch ${epoch.epoch} without a quorum of signatures`);
+      this.#fail(replica, 24, `ends epoch ${epoch.epoch} without a quorum of signatures`);
     if (!this.#epochs.has(certificate.next.epoch)) this.#epochs.set(certificate.next.epoch, certificate.next);
   }
 

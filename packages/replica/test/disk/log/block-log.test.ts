@@ -107,6 +107,22 @@ it("a block log finds all rounds that it has kept, and no other ones, after a re
   await Promise.all([log.close(), opened.close()]);
 });
 
+it("a block log keeps all records above a forgotten round if late blocks follow them", async () => {
+  const files = new MemoryFiles();
+  const mixed = records(1, 120).map((one) => ({ ...one, round: one.sequence % 4 === 0 ? one.round : 1 }));
+  let log = await openLog(files);
+  log.append(mixed);
+  await log.sync();
+  for (let forgotten = 1; forgotten < 120; forgotten++) {
+    if (forgotten === 60) log = await openLog(files.afterKill());
+    log.forget(forgotten);
+    const needed = mixed.find(({ round }) => round > forgotten)!.sequence;
+    expect((await recordsOf(log))[0]!.sequence).toBeLessThanOrEqual(needed);
+    expect(log.find(forgotten)).toBeLessThanOrEqual(needed);
+  }
+  await log.close();
+});
+
 it("a block log refuses a record with a wrong sequence", async () => {
   const log = await openLog(new MemoryFiles());
   log.append([record(1)]);

@@ -9,6 +9,7 @@ import { openLog, record, recordsOf } from "./open-log.ts";
 type Act =
   | { readonly kind: "append"; readonly lengths: readonly number[] }
   | { readonly kind: "sync" | "failed-sync"; readonly isNow: boolean }
+  | { readonly kind: "two-syncs"; readonly turns: number }
   | { readonly kind: "reclaim"; readonly back: number }
   | { readonly kind: "close" }
   | { readonly kind: "kill" }
@@ -20,6 +21,7 @@ const act: fc.Arbitrary<Act> = fc.oneof(
     arbitrary: fc.record({ kind: fc.constant("append"), lengths: fc.array(fc.nat(900), { maxLength: 6 }) }),
   },
   { weight: 4, arbitrary: fc.record({ kind: fc.constant("sync"), isNow: fc.boolean() }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("two-syncs"), turns: fc.nat(4) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("reclaim"), back: fc.nat(30) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom("close", "kill") }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("failed-sync"), isNow: fc.boolean() }) },
@@ -115,6 +117,13 @@ describe("the block log", () => {
               durable = await sync(log, step.isNow);
               expect(durable).toBe(model.length);
               break;
+            case "two-syncs": {
+              const first = log.sync();
+              for (let turn = 0; turn < step.turns; turn++) await Promise.resolve();
+              if (log.syncNow()) expect(log.durable).toBe(model.length);
+              durable = await first;
+              break;
+            }
             case "failed-sync":
               files.failsNextSync = /\.log$/;
               await sync(log, step.isNow).catch(() => undefined);

@@ -6,6 +6,11 @@ import {
   ATTESTATION,
   decodeCommits,
   decodeFrame,
+  decodeMessage,
+  encodeMessage,
+  FRONTIER,
+  FRONTIER_REQUEST,
+  POSITION,
   encodeFrame,
   type Frame,
   isSupervisorFrame,
@@ -16,6 +21,7 @@ import {
   TARGET,
   TARGET_REQUEST,
 } from "@quorate/engine/internals";
+import type { Channel } from "@quorate/engine";
 import { byteString, bytesOf } from "@quorate/machine";
 import { type OfferedState, offeredState, ScriptedSource } from "../../adversary/scripted-source.ts";
 import type { TimedFault } from "../../fault/fault.ts";
@@ -341,7 +347,37 @@ const learnerBehindEnd = defineScenario({
   check: (run) => expectThat(run.notes.get("members") === 4, "safety", "a request of the epoch before has won a seat"),
 });
 
+const positionOnOtherChannel = defineScenario({
+  name: "position-on-other-channel",
+  about: "a member states the new epoch on one channel: its late messages on the other channel still belong to the old epoch",
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  faults: [{ at: 0, fault: { verb: "change", change: "stake", member: 0 } }],
+  chaosMs: [2_000, 2_000],
+  script(run) {
+    const { network, replicas } = run.world;
+    const deliver = (frame: Uint8Array, channel: Channel) => replicas[0]!.runtime!.receive(1, frame, channel);
+    const position = (epoch: number) => encodeFrame({ kind: POSITION, epoch, isRunning: true });
+    const barrier = (id: number) => encodeMessage({ kind: FRONTIER_REQUEST, id });
+    network.sent = (from, _, bytes) => {
+      const message = from === 0 && bytes[0] === FRONTIER ? decodeMessage(bytes, 3) : undefined;
+      if (message?.kind === FRONTIER) run.note(`answer ${message.id}`, 1);
+    };
+    run.after(1_500, () => {
+      deliver(position(0), "blocks");
+      deliver(position(1), "bulk");
+      deliver(barrier(1_000), "blocks");
+      deliver(position(1), "blocks");
+      deliver(barrier(1_001), "blocks");
+    });
+  },
+  check: (run) => [
+    ...expectThat(!run.notes.has("answer 1000"), "safety", "a member has taken a message of the old epoch"),
+    ...expectNote(run, "answer 1001", { least: 1 }),
+  ],
+});
+
 export const FALSE_STATES: readonly Scenario[] = [
+  positionOnOtherChannel,
   learnerBehindEnd,
   falseCommitsAttested,
   minimumFaultModel,

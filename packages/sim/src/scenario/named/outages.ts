@@ -226,7 +226,7 @@ const longerScan = defineScenario({
   script(run) {
     longScan.script!(run);
     // This setting applies after the loss of power at the ending.
-    for (const replica of run.replicas) replica.tuning = { ...replica.tuning, answerBytesPerSecond: 300_000 };
+    for (const replica of run.replicas) replica.tuning = { ...replica.tuning, answerBytesPerSecond: 200_000 };
   },
 });
 

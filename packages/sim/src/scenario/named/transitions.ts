@@ -96,8 +96,7 @@ function movingPartition(
   return defineScenario({
     delays: { kind: "even", from: 1, to: 2 },
     noticeMs: [5, 10],
-    // With these checkpoints C takes a snapshot, and makes no block in the rounds that it missed.
-    rules: { checkpointCommits: 128 },
+    rules: { checkpointCommits: 1_024 },
     tuning: { bulkBytesMax: 10_000 },
     workload: NO_CLIENTS,
     chaosMs: [6_000, 6_000],
@@ -129,6 +128,8 @@ const partitionMoves = movingPartition(
   {
     name: "partition-moves",
     about: "a partition moves from one member to another: the second member needs no snapshot, and the logs agree",
+    // C takes a snapshot, and makes no block in the rounds that it missed.
+    rules: { checkpointCommits: 128 },
     check: (run) => expectNote(run, "snapshots of A", { most: 0 }),
   },
   ({ nemesis }) => nemesis.apply({ verb: "heal" }),

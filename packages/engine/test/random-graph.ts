@@ -1,0 +1,66 @@
+// A random committee with its rules and a random DAG, and replicas that get the blocks of that DAG in a random order.
+import type { Committee } from "@quorate/core";
+import { type BlockSpec, DagLog, type Rng } from "@quorate/sim";
+import { DEFAULT_RULES, type Rules } from "../src/options.ts";
+import { committeeOf } from "./committee.ts";
+import { Oracle } from "./oracle.ts";
+import { randomDag } from "./random-dag.ts";
+
+export interface RandomGraph {
+  readonly committee: Committee;
+  readonly rules: Rules;
+  readonly blocks: readonly BlockSpec[];
+  readonly oracle: Oracle;
+}
+
+/** The stakes or the number of members, and the stake that may crash and that may be Byzantine. */
+const COMMITTEES: readonly Parameters<typeof committeeOf>[] = [
+  [3, 1],
+  [3, 1],
+  [4, 1],
+  [5, 2],
+  [5, 1],
+  [4, 0, 1],
+  [[3, 1, 1, 2], 3],
+  [[1, 2, 1, 1, 3], 2, 1],
+];
+
+export function randomGraph(rng: Rng, committee: Committee = committeeOf(...rng.pick(COMMITTEES))): RandomGraph {
+  const weakDepth = 2 + rng.integer(4);
+  const gcDepth = Math.max(4, weakDepth + rng.integer(6));
+  const rules = { ...DEFAULT_RULES, gcDepth, weakDepth, slotDrop: 1 + rng.integer(3), slotRegain: 1 + rng.integer(4) };
+  const blocks = randomDag(rng, committee, { rounds: 6 + rng.integer(14), weakDepth });
+  return { committee, rules, blocks, oracle: new Oracle(committee, rules, blocks) };
+}
+
+/** A replica that gets the blocks of a graph in a random order, each one with the missing part of its history. */
+export class RandomView extends DagLog {
+  readonly view: Set<BlockSpec> = new Set();
+  readonly #oracle: Oracle;
+  readonly #waiting: BlockSpec[];
+
+  constructor(rng: Rng, { blocks, committee, oracle, rules }: RandomGraph) {
+    super(committee, rules);
+    const spread = rng.next() * rng.next() * 12;
+    this.#oracle = oracle;
+    this.#waiting = blocks
+      .map((block) => ({ block, at: block.round + spread * rng.next() }))
+      .sort((a, b) => a.at - b.at)
+      .map(({ block }) => block);
+  }
+
+  get isComplete(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  /** Like a real replica, it takes no block at or below its horizon. */
+  receive(count = 1): void {
+    for (const tip of this.#waiting.splice(0, count))
+      for (const block of [...this.#oracle.historyOf(tip)].sort((a, b) => a.round - b.round)) {
+        if (this.view.has(block)) continue;
+        this.view.add(block);
+        if (block.round > this.committer.horizon) this.add(block);
+      }
+    this.advance();
+  }
+}

@@ -1,0 +1,40 @@
+// Theorem 3 of docs/safety.md on random DAGs: a read sees each commit that another replica had made when the read began.
+import { createRng } from "@quorate/sim";
+import { scaled } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { Reads } from "../../src/order/reads.ts";
+import { RandomView, randomGraph } from "../random-graph.ts";
+
+/** Returns the commits that the reader lacked at first, if its read was answered. Throws if the read is stale. */
+function readAfterWrite(seed: number): number {
+  const rng = createRng(seed);
+  const graph = randomGraph(rng);
+  const { blocks, committee } = graph;
+  const [writer, reader] = [new RandomView(rng, graph), new RandomView(rng, graph)];
+  const received = rng.integer(blocks.length);
+  writer.receive(received);
+  for (let count = rng.integer(received + 1); count > 0; count--) reader.receive();
+  const lacking = writer.commits.length - reader.commits.length;
+
+  // No member has made more blocks than these two replicas have. Those answers are the oldest ones that the rules allow.
+  const made = [...writer.view, ...reader.view];
+  const newest = (member: number) => Math.max(0, ...made.map(({ author, round }) => (author === member ? round : 0)));
+  const [self, ...others] = rng.shuffle([...committee.members.keys()]);
+  const { committer, dag } = reader;
+  const core = { committee, committer, dag, self, own: { durableRound: newest(self!) }, pacemaker: { linked: [] } };
+  const reads = new Reads(core as never, () => undefined);
+  const run = () => reads.run({ now: () => 0 } as never, reader.commits.length);
+  let seen: number | undefined;
+  reads.add({ ready: () => void (seen = reader.commits.length), fail: () => undefined });
+  run();
+  for (const member of others) reads.answered(member, 1, newest(member));
+  for (run(); seen === undefined && !reader.isComplete; run()) reader.receive();
+  if (seen === undefined) return 0;
+  expect(seen, `seed ${seed}`).toBeGreaterThanOrEqual(writer.commits.length);
+  return lacking;
+}
+
+it("a read sees each earlier commit of another replica, in any order of arrival", () => {
+  const seeds = Array.from({ length: scaled({ small: 1_000, all: 5_000 }) }, (_, seed) => seed);
+  expect(seeds.filter((seed) => readAfterWrite(seed) > 0).length).toBeGreaterThan(seeds.length / 5);
+});
