@@ -178,7 +178,10 @@ export type {
   JournalHooks,
   Module,
   RecordKind,
+  ScheduledWork,
   TableEntry,
+  Turn,
+  UnpaidWork,
 } from "./run/module.ts";
 export type { WorkObserver } from "./run/runner.ts";
 export { commandsWithin, type InnerCommand, mayGrow, mayGrowJournals } from "./run/table.ts";

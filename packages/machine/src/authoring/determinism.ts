@@ -16,11 +16,15 @@ export function guardModules(modules: readonly Module[]): readonly Module[] {
     deadlines: (module.deadlines ?? []).map((kind) => ({
       ...kind,
       run: (...args) => forbidGlobals(kind.name, () => kind.run(...args)),
+      ...(kind.payersOf && { payersOf: (...args) => forbidGlobals(kind.name, () => kind.payersOf!(...args)) }),
     })),
     onKeyChange: (context, change) =>
       forbidGlobals(`onKeyChange of ${module.name}`, () => module.onKeyChange?.(context, change) ?? 0),
-    onProjectionDue: (...args) =>
-      forbidGlobals(`onProjectionDue of ${module.name}`, () => module.onProjectionDue?.(...args) ?? 0),
+    nextWork(...args) {
+      const name = `nextWork of ${module.name}`;
+      const work = forbidGlobals(name, () => module.nextWork?.(...args));
+      return work && { ...work, run: (turn) => forbidGlobals(name, () => work.run(turn)) };
+    },
     // An additional hook would change the random numbers of later hooks.
     ...(module.endCommit && {
       endCommit: (context) => forbidGlobals(`endCommit of ${module.name}`, () => module.endCommit?.(context)),

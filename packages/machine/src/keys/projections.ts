@@ -4,7 +4,7 @@
 // A projection belongs to a keyspace: a flush removes it, SWAPDB moves it, and each tenant has its own. Its records count as data of
 // the database. The definitions are also in `meta`, so a change of a key without a projection reads no record.
 //
-// Work that does not fit into a command is scheduled, and runs after the commands of a commit (run/upkeep.ts).
+// Work that does not fit into a command is scheduled, and runs after the commands of a commit (run/scheduled-work.ts).
 //
 // A journal is a projection of the keys of all types, such as a feed. It has no records. Instead it leaves notes, which the module gets
 // back at the end of the commit, unless their command was undone. A journal stays with the number of its database after a flush or SWAPDB.
@@ -180,8 +180,13 @@ export class Projections {
     return projection;
   }
 
-  /** The hook `onProjectionDue` runs once when log time has reached `at`, or an earlier time that is scheduled already. */
-  schedule({ id }: Projection, at: Millis = this.#parts.meta.time): void {
+  /** Tells the kernel that the hook `nextWork` has work for this projection. */
+  wake(projection: Projection): void {
+    this.schedule(projection, this.#parts.meta.time);
+  }
+
+  /** The hook `nextWork` runs when log time has reached `at`, or an earlier time that is scheduled already. */
+  schedule({ id }: Projection, at: Millis): void {
     const projection = this.all.find((each) => each.id === id)!;
     if (projection.dueAt === 0 || projection.dueAt > at) this.#update({ ...projection, dueAt: Math.max(1, at) });
   }

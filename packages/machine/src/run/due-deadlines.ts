@@ -9,6 +9,7 @@ import { type ByteString, compareByteStrings } from "../base/byte-string.ts";
 import { sized, Unpacker, varint } from "../base/packing.ts";
 import { NO_MEMBER } from "../cluster/allowances.ts";
 import type { CommandContext, Progress, RegisteredDeadline } from "./module.ts";
+import { billOneOf } from "./scheduled-work.ts";
 
 export interface Pass {
   /** The number of deadlines. The items of large deadlines have a limit of the same size. */
@@ -41,13 +42,13 @@ export function kindOf({ commands }: CommandContext, { kind }: LaneName): Regist
 /** The log time from which the payers of a lane have steps. Upkeep does not wait for them. */
 function readyAt(context: CommandContext, lane: Lane): Millis {
   const { allowances, suspensions, tenants } = context;
-  const { billsMember, module, runsCommands } = kindOf(context, lane);
+  const { module, payersOf, runsCommands } = kindOf(context, lane);
   // The release of a removed tenant deletes its deadlines.
   if (!tenants.exists(lane.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
   if (runsCommands !== true) return 0;
   const tenant = tenants.at(lane.tenant);
   return Math.max(
-    billsMember === true ? 0 : allowances.readyAt(NO_MEMBER),
+    payersOf === undefined ? allowances.readyAt(NO_MEMBER) : 0,
     tenant === undefined ? 0 : tenants.readyAt(tenant, false),
   );
 }
@@ -150,7 +151,9 @@ function runDeadline(context: CommandContext, key: ByteString, kind: RegisteredD
     payer: kind.runsCommands === true ? NO_MEMBER : undefined,
     run() {
       deadlines.remove(deadline);
-      result.progress = kind.run(context, deadline, itemsMax);
+      const at = kind.payersOf === undefined ? 0 : billOneOf(context, kind.payersOf(context, deadline));
+      if (at > context.time) deadlines.add({ ...deadline, at });
+      else result.progress = kind.run(context, deadline, itemsMax);
       if (result.progress?.hasMore === true) deadlines.add(deadline);
     },
   });

@@ -53,6 +53,8 @@ export interface CommandDefinition extends CommandFacts {
    * Returns the reply, or the command to run in its place.
    */
   unwrap?(context: CommandContext, args: Arguments): Reply | LoggedCommand;
+  /** The kernel undoes the changes of this read when it ends. So the read may bring derived records up to date for its reply. */
+  readonly discardsChanges?: boolean;
   run(context: CommandContext, args: Arguments): Reply;
 }
 
@@ -99,12 +101,50 @@ export interface Module {
    */
   onKeyChange?(context: CommandContext, change: ProjectedChange): number;
   /**
-   * Runs after the commands of a commit, if the work that a projection has scheduled is due. It does about `stepsMax` steps at most,
-   * schedules the rest, and returns its work in steps. The database of the projection is selected, and its tenant pays.
+   * Returns the next work of a projection, or undefined if it has none. After `projections.wake`, the kernel calls this hook at the end of
+   * commits until it returns undefined. The database of the projection is selected.
    */
-  onProjectionDue?(context: CommandContext, projection: Projection, stepsMax: number): number;
+  nextWork?(context: CommandContext, projection: Projection): ScheduledWork | undefined;
   /** For a module that creates journals. They use these hooks instead of the two above. */
   readonly journals?: JournalHooks;
+}
+
+/** Work of a projection that does not fit into a command. The kernel decides when it runs, and charges its payers. */
+export interface ScheduledWork {
+  /**
+   * The member that pays, together with the tenant of the database. The work waits until both have steps. `NO_MEMBER` selects the
+   * shared allowance. Omit it only for work that removes records: such work never waits.
+   */
+  readonly payer?: MemberNumber;
+  /** The work pauses at `maxmemory`, and at the tenant's quota of bytes. */
+  readonly addsData?: boolean;
+  /** The work pauses for a reason of the module. */
+  readonly isPaused?: boolean;
+  /** Does one part of the work, and returns its size in steps. */
+  run(turn: Turn): number;
+}
+
+/** One run of scheduled work. */
+export interface Turn {
+  /** The work should stop after about this many steps. */
+  readonly stepsMax: number;
+  /** Runs a function within the limits of one command and the tenant's quotas. If the function fails, only its changes are undone. */
+  attempt(run: () => void): Attempt;
+}
+
+export interface Attempt {
+  readonly isDone: boolean;
+  readonly steps: number;
+}
+
+/** The work of a hook that no command has paid for. The shared allowance pays for it when the work ends. */
+export interface UnpaidWork {
+  /** Whether the shared allowance had steps when the work began. If not, skip all that is optional. */
+  readonly hasSteps: boolean;
+  /** Counts steps. They do not count for the limit of the hook. */
+  step(count: number): void;
+  /** As `CommandContext.call`. */
+  call(words: Arguments): Reply;
 }
 
 export interface RecordKind extends RecordsName {
@@ -121,8 +161,8 @@ export interface DeadlineKind {
    * that all such work shares. Other kinds do little work, and wait for neither.
    */
   readonly runsCommands?: boolean;
-  /** It chooses a member that pays, with `context.bill`. So it does not wait for the shared allowance. */
-  readonly billsMember?: boolean;
+  /** Returns the members that may pay for a deadline. The deadline waits until one of them has steps, and not for the shared allowance. */
+  payersOf?(context: CommandContext, deadline: Deadline): readonly MemberNumber[];
   /** The deadline is removed first. One that it adds runs in a later commit. If the work has items, it does at most `itemsMax`. */
   run(context: CommandContext, deadline: Deadline, itemsMax: number): Progress;
   /** Runs instead if the owner of the deadline, or the suspended deadline, is dropped. It removes the records of the deadline. */
@@ -139,8 +179,8 @@ export interface JournalHooks {
   onChange(context: CommandContext, journal: Projection, change: JournalChange | undefined): number;
   /** For a passive journal whose `onChange` has exceeded its limits and was undone. It does a small, fixed amount of work. */
   onOverflow(context: CommandContext, journal: Projection, change: JournalChange | undefined): number;
-  /** As `onProjectionDue`. */
-  onDue(context: CommandContext, journal: Projection, stepsMax: number): number;
+  /** As `Module.nextWork`. */
+  nextWork(context: CommandContext, journal: Projection): ScheduledWork | undefined;
   /**
    * Gets the notes of a commit at its end, in parts. `next` follows the part. The hook may write keys that no
    * journal takes notes of.
@@ -241,7 +281,9 @@ export interface CommandContext extends KernelParts {
   runTask(task: Task): Outcome;
   /** For deadlines: runs a stored command with the permissions and limits of a user. `words` may begin with a database. */
   runAs(user: string, via: Via, words: Arguments): Reply;
-  /** For deadlines and projections: this member pays for the running unit of work. First ask `allowances` whether it can. */
+  /** For hooks: runs work that no command has paid for. */
+  runUnpaid(run: (work: UnpaidWork) => void): void;
+  /** Makes this member pay for the running unit of work. */
   bill(member: MemberNumber): void;
   /** Runs a function, and then undoes its changes, its messages, its random numbers and its use of the budget. */
   rehearse<T>(run: () => T): T;

@@ -54,7 +54,15 @@ import type { Savepoints } from "../keys/savepoints.ts";
 import type { Digests } from "../store/digests.ts";
 import { authorize, denialOf, isAdministrator, isVotedUserChange, keyFilterOf, permitsKey } from "./authorize.ts";
 import { commandWork, loggedWork } from "./command-work.ts";
-import type { BuiltInModule, CommandDefinition, CommandTable, RecordKind, TableEntry, Watcher } from "./module.ts";
+import type {
+  BuiltInModule,
+  CommandDefinition,
+  CommandTable,
+  RecordKind,
+  TableEntry,
+  UnpaidWork,
+  Watcher,
+} from "./module.ts";
 import type { KernelParts, OpenParts } from "./parts.ts";
 import { type Executor, failureOf, pipeline } from "./pipeline.ts";
 import { runWithinLimits } from "./run-command.ts";
@@ -365,6 +373,22 @@ export class Runner implements Executor {
     const counts = work.via !== "cluster" && (this.#units === 0 || this.#outermost.via === "cluster");
     if (counts && meta.revision !== revision) this.commandCount++;
     return outcome;
+  }
+
+  runUnpaid(run: (work: UnpaidWork) => void): void {
+    const { allowances, budget } = this;
+    let steps = 0;
+    run({
+      hasSteps: allowances.readyAt(NO_MEMBER) <= this.time,
+      step: (count) => void (steps += count),
+      call: (words) => {
+        const { stepsUsed } = budget;
+        const reply = this.call(words);
+        steps += budget.stepsUsed - stepsUsed;
+        return reply;
+      },
+    });
+    allowances.spend(NO_MEMBER, steps);
   }
 
   bill(member: MemberNumber): void {

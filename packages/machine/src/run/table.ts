@@ -40,7 +40,8 @@ export function tableOf(ofServices: readonly Module[], builtIn: readonly Module[
         const categories = deriveCategories(command, family);
         // Another user may have replaced the function that an administrator calls.
         const flags = command.flags.includes("admin") ? [...command.flags, "no-script" as const] : command.flags;
-        table.set(name, { ...command, ...origin, flags, family: family.name, categories, isForTenants });
+        const run = command.discardsChanges === true ? withoutChanges(command) : command.run;
+        table.set(name, { ...command, ...origin, run, flags, family: family.name, categories, isForTenants });
       }
     }
   }
@@ -50,6 +51,18 @@ export function tableOf(ofServices: readonly Module[], builtIn: readonly Module[
   );
   return Object.assign(table, { ofServers, readers, modules, deadlines, records });
 }
+
+const withoutChanges =
+  (command: CommandDefinition): CommandDefinition["run"] =>
+  (context, args) => {
+    const before = context.savepoints.save();
+    try {
+      return command.run(context, args);
+    } finally {
+      context.savepoints.rollback(before);
+      context.savepoints.release(before);
+    }
+  };
 
 function register<Kind extends { readonly name: string }>(
   kinds: Map<string, Kind>,

@@ -9,6 +9,7 @@ import { Random } from "../base/random.ts";
 import { applyReads, Eviction } from "../keys/eviction.ts";
 import { isDue, isJournal } from "../keys/projections.ts";
 import type { CommandContext, Module } from "./module.ts";
+import { runTurn } from "./scheduled-work.ts";
 import { JOURNAL } from "./stages/tenant.ts";
 import { moduleOfProjection } from "./table.ts";
 import type { Task } from "./task.ts";
@@ -74,9 +75,8 @@ export function* continueProjections(context: CommandContext, stepsMax: number):
         database,
         tenant: tenantOf(database),
         run() {
-          const steps = isJournal(taken)
-            ? module.journals!.onDue(context, taken, left)
-            : module.onProjectionDue!(context, taken, left);
+          const work = (isJournal(taken) ? module.journals! : module).nextWork?.(context, taken);
+          const steps = work === undefined ? 0 : runTurn(context, taken, work, left);
           projections.steps += TURN_STEPS + steps;
         },
       });

@@ -56,10 +56,7 @@ it("each registered family of commands, and each kind of deadline, hook and proj
   const hooks = modules.flatMap(({ name, endCommit }) => (endCommit ? `${name}.endCommit` : []));
   expect(Object.keys(UPKEEP_LOADS)).toEqual(expect.arrayContaining(hooks));
   // The loads create indexes and feeds.
-  expect(modules.filter((each) => each.onProjectionDue ?? each.journals).map(({ name }) => name)).toEqual([
-    "redis",
-    "search",
-  ]);
+  expect(modules.filter((each) => each.nextWork ?? each.journals).map(({ name }) => name)).toEqual(["redis", "search"]);
 });
 
 it.each(Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }))(

@@ -16,6 +16,7 @@ import {
   sized,
   syntaxError,
   Unpacker,
+  type UnpaidWork,
   unpackOwner,
   varint,
   word,
@@ -127,11 +128,11 @@ const appendTo = (stream: ByteString): Arguments => ["XADD", stream, "*", "field
 function isPermitted(
   { commands, owners, users }: CommandContext,
   { owner, stream }: Follow,
-  step: (count: number) => void,
+  unpaid: UnpaidWork,
 ): boolean {
   const user = owners.userOf(owner);
   const permissions = user === "" ? undefined : users.permissionsOf(user);
-  return permissions?.denialOf(commands.get("xadd")!, appendTo(stream), { step }) === undefined;
+  return permissions?.denialOf(commands.get("xadd")!, appendTo(stream), unpaid) === undefined;
 }
 
 export function unfollow(ledger: Ledger, args: Arguments): Reply {
@@ -164,12 +165,12 @@ export function listFollows(ledger: Ledger): Reply {
 }
 
 /** A transaction has paid for one copy of each event. Further copies use the allowance that the timers use too. */
-export function copyEvents(ledger: Ledger, block: number, transactions: readonly StoredTransaction[]): void {
-  const { author, time } = ledger.context;
-  const { allowances, budget } = ledger.context;
-  const hasSteps = allowances.readyAt(author) <= time;
-  let unpaidSteps = 0;
-  const countUnpaid = (steps: number): void => void (unpaidSteps += steps);
+export function copyEvents(
+  ledger: Ledger,
+  block: number,
+  transactions: readonly StoredTransaction[],
+  unpaid: UnpaidWork,
+): void {
   const byAddress = new ByteMap<Follow[]>();
   const permitted = new Map<Follow, boolean>();
   const takesBytes = blockBytes();
@@ -182,19 +183,16 @@ export function copyEvents(ledger: Ledger, block: number, transactions: readonly
       for (const each of follows) {
         if (each.topic !== "" && each.topic !== log.topics[0]) continue;
         each.sequence++;
-        if (!permitted.has(each)) permitted.set(each, isPermitted(ledger.context, each, countUnpaid));
+        if (!permitted.has(each)) permitted.set(each, isPermitted(ledger.context, each, unpaid));
         if (!permitted.get(each)) continue;
         const isPaid = copies++ === 0;
-        if (!(isPaid || hasSteps) || !takesBytes(each.owner, ENTRY_BYTES + 2 * log.data.length)) continue;
+        if (!(isPaid || unpaid.hasSteps) || !takesBytes(each.owner, ENTRY_BYTES + 2 * log.data.length)) continue;
         const place = ["sequence", each.sequence, "block", block, "index", firstLog + at, "transaction", hexOf(hash)];
-        const { stepsUsed } = budget;
-        ledger.context.call(
+        (isPaid ? ledger.context : unpaid).call(
           ["XADD", each.stream, "MAXLEN", "~", each.length, "*", ...place, ...fieldsOf(log)].map(String),
         );
-        if (!isPaid) unpaidSteps += budget.stepsUsed - stepsUsed;
       }
     }
-  allowances.spend(author, unpaidSteps);
   for (const [address, follows] of byAddress)
     if (follows.length > 0) ledger.set(FOLLOWS + address, packFollows(follows));
 }

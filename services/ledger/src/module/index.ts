@@ -20,7 +20,7 @@ import { blockAfter } from "./header.ts";
 import { importChunk } from "./import.ts";
 import { type Definition, Ledger } from "./ledger.ts";
 import { addressParameter } from "./parameters.ts";
-import { PARKED, READY, runParked, unpark, withdraw } from "./parking.ts";
+import { PARKED, payersOfParked, READY, runParked, unpark, withdraw } from "./parking.ts";
 import { permit } from "./permit.ts";
 import { query } from "./queries.ts";
 import { EMPTY_BLOCK, openEmptyBlock, seal } from "./seal.ts";
@@ -85,7 +85,7 @@ export function createLedgerModule(
       {
         name: READY,
         runsCommands: true,
-        billsMember: true,
+        payersOf: (context, deadline) => payersOfParked(open(context), deadline),
         run: (context, deadline) => runParked(open(context), deadline),
       },
       {

@@ -152,29 +152,29 @@ export function wake(ledger: Ledger, sender: Address, nonce: bigint): void {
   if (parked !== undefined) ledger.records.setDeadline(READY, packHex(sender), ledger.context.time, parked.owner.id);
 }
 
-/**
- * Runs the next parked transaction of a sender, as its user. If that fails, the next user that has sent it gets a turn. Of the members that have sent the
- * transaction, the one with the fullest allowance pays. The transaction waits for half of that allowance, so commands come first.
- */
+/** The members that have sent the next parked transaction of a sender. None if the deadline belongs to another user than the transaction. */
+export function payersOfParked(ledger: Ledger, { id, owner }: Deadline): readonly number[] {
+  const sender = hexOf(id);
+  const key = parkedKey(sender, new Accounts(ledger).nonce(sender));
+  const parked = readParked(ledger, key);
+  return parked?.owner.id === owner ? [parked, ...repeatersOf(ledger, key)].map(({ author }) => author) : [];
+}
+
+/** Runs the next parked transaction of a sender, as its user. If that fails, the next user that has sent it gets a turn. */
 export function runParked(ledger: Ledger, { id, owner }: Deadline): { readonly hasMore: boolean } | undefined {
   const { context, records } = ledger;
-  const { allowances, owners } = context;
+  const { owners } = context;
   const sender = hexOf(id);
   const nonce = new Accounts(ledger).nonce(sender);
   const key = parkedKey(sender, nonce);
   const parked = readParked(ledger, key);
   if (parked === undefined) return undefined;
-  const repeaters = repeatersOf(ledger, key);
-  const payer = [parked, ...repeaters]
-    .map(({ author }) => author)
-    .reduce((best, other) => (allowances.spareAt(other) < allowances.spareAt(best) ? other : best));
-  const readyAt = Math.max(context.time, allowances.spareAt(payer));
-  if (readyAt > context.time || parked.owner.id !== owner) {
-    records.setDeadline(READY, id, readyAt, parked.owner.id);
+  if (parked.owner.id !== owner) {
+    records.setDeadline(READY, id, context.time, parked.owner.id);
     return undefined;
   }
+  const repeaters = repeatersOf(ledger, key);
   unpark(ledger, key);
-  context.bill(payer);
   if (context.runAs(owners.userOf(parked.owner), "module", ["ETH.SEND", parked.raw]).kind === "error") {
     passOn(ledger, key, parked, repeaters);
     return undefined;

@@ -72,7 +72,7 @@ export function seal(ledger: Ledger): void {
     ledger.records.clearDeadline(EMPTY_BLOCK, "", 1000 * (parent.timestamp + settings.emptyBlockSeconds));
     ledger.records.setDeadline(EMPTY_BLOCK, "", 1000 * (timestamp + settings.emptyBlockSeconds));
   }
-  copyEvents(ledger, number, transactions);
+  ledger.context.runUnpaid((unpaid) => copyEvents(ledger, number, transactions, unpaid));
 }
 
 function receiptBytes({ logs, revertData }: StoredTransaction): number {

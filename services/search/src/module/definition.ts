@@ -1,5 +1,5 @@
 // The parts that the definitions of all commands of this module share.
-import { type CommandDefinition, type CommandExample, FIRST_KEY } from "@quorate/machine";
+import { type CommandDefinition, type CommandExample, FIRST_KEY, NO_KEYS } from "@quorate/machine";
 
 type Definition = Pick<CommandDefinition, "arity" | "run" | "summary" | "syntax"> &
   Partial<Omit<CommandDefinition, "examples">> & {
@@ -18,14 +18,4 @@ export function define({ examples, ...rest }: Definition): CommandDefinition {
 }
 
 /** A query indexes hashes again that have lost fields. In the log, that would add data without the check of a quota. */
-export const withoutChanges =
-  (run: Definition["run"]): Definition["run"] =>
-  (context, args) => {
-    const before = context.savepoints.save();
-    try {
-      return run(context, args);
-    } finally {
-      context.savepoints.rollback(before);
-      context.savepoints.release(before);
-    }
-  };
+export const QUERY: Pick<CommandDefinition, "discardsChanges" | "keys"> = { keys: NO_KEYS, discardsChanges: true };

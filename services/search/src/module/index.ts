@@ -1,6 +1,6 @@
 // The module of documents and search. A document is a key, and an index is a projection of keys, so tenants have their own.
 import type { Module } from "@quorate/machine";
-import { continueWork } from "./indexes/build.ts";
+import { nextWork } from "./indexes/build.ts";
 import { MODULE } from "./indexes/catalog.ts";
 import { indexCommands } from "./indexes/commands.ts";
 import { SearchIndex } from "./indexes/search-index.ts";
@@ -15,5 +15,5 @@ export const searchModule: Module = {
     { name: "search", title: "Search", isForTenants: true, commands: [...indexCommands, ...queryCommands] },
   ],
   onKeyChange: (state, change) => new SearchIndex(state, change.projection).follow(change),
-  onProjectionDue: continueWork,
+  nextWork,
 };

@@ -30,7 +30,7 @@ function retry(context: CommandContext, suspension: Suspension): void {
     if (outcome.kind !== "done") throw new DeclaredError(outcome.reply);
   } else if (projection !== undefined)
     context.databases.visit(projection.database, () => {
-      context.projections.schedule(projection);
+      context.projections.wake(projection);
       if (!isJournal(projection)) return;
       // The journal has lost notes, so it starts again as after a flush.
       const journal = context.projections.all.find(({ id }) => id === projection.id)!;

@@ -104,7 +104,7 @@ function ownership(context: CommandContext, journal: Pick<Projection, "name" | "
 /** The stream exists from the start, so that quotas count it and consumer groups can be created. */
 function start(context: CommandContext, journal: Projection): Reply {
   editStream(context, streamOf(journal)).save(context, streamOf(journal), "xadd");
-  context.projections.steps += reset(context, currentJournal(context, journal));
+  reset(context, currentJournal(context, journal));
   return OK;
 }
 

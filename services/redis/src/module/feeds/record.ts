@@ -14,6 +14,7 @@ import {
   memberKey,
   type Note,
   type Projection,
+  type ScheduledWork,
   u48,
 } from "@quorate/machine";
 import { Stream } from "../commands/stream.ts";
@@ -38,8 +39,6 @@ import { isRecorded, KeyWriter } from "./key-writer.ts";
 
 /** The copy leaves the rest of a feed's room to new changes. */
 export const COPY_SHARE = 0.5;
-/** A paused copy continues after so much time. */
-const WAIT_MS = 250;
 const SCANNED_KEYS = 64;
 const KEY_STEPS = 8;
 /** One transaction of the copy. It has about 1 MiB at most, besides its last value. */
@@ -81,7 +80,7 @@ export function reset(context: CommandContext, journal: Projection, copies = tru
       Math.min(TURN_STEPS, budget.steps / 4),
       SMALL_KEY_BYTES,
     );
-  if (feedOf(currentJournal(context, journal)).copy !== undefined) projections.schedule(journal);
+  if (feedOf(currentJournal(context, journal)).copy !== undefined) projections.wake(journal);
   return steps;
 }
 
@@ -137,7 +136,7 @@ function onOverflow(context: CommandContext, journal: Projection, change: Journa
     if (keys.reduce((bytes, { length }) => bytes + length + DEFERRED_KEY_BYTES, 0) > DEFERRED_BYTES_MAX)
       return reset(context, journal, false);
     updateFeed(context, journal, { deferred: { ...feed.deferred, keys } });
-    context.projections.schedule(journal);
+    context.projections.wake(journal);
     // After a RESET, readers know that keys are missing.
     if (feed.copy === undefined) writer.steps += mark(context, journal, DEFER, key);
   }
@@ -221,26 +220,20 @@ function copyDeferred(context: CommandContext, journal: Projection, stepsMax: nu
   return writer.steps + (isReady ? mark(context, journal, READY) : 0);
 }
 
-/**
- * The tenant, and the member that has created the feed, pay for the copy. Deferred keys do not wait for room, as no change does. A
- * feed that refuses counts as data, so it pauses at `maxmemory` and at the quota of bytes.
- */
-function onDue(context: CommandContext, journal: Projection, stepsMax: number): number {
-  const { allowances, meta, projections, tenants } = context;
+/** The member that has created the feed pays for the copy. Deferred keys do not wait for space in the stream, as no change does. */
+function nextWork(context: CommandContext, journal: Projection): ScheduledWork | undefined {
   const { copy, deferred, payer, refuses } = feedOf(journal);
   const hasDeferred = deferred.keys.length > 0;
-  if ((copy === undefined && !hasDeferred) || !isRunning(context, journal)) return 0;
-  const tenant = tenants.at(meta.database);
-  const isOverQuota = tenant !== undefined && tenant.bytes > 0 && tenants.usageOf(meta.database).bytes > tenant.bytes;
-  const readyAt =
-    (refuses && (meta.isFull !== 0 || isOverQuota)) || (!hasDeferred && fullness(context, journal) >= COPY_SHARE)
-      ? Infinity
-      : Math.max(meta.time, allowances.spareAt(payer), tenants.journalsReadyAt);
-  projections.schedule(journal, Math.min(meta.time + WAIT_MS, Math.ceil(readyAt)));
-  if (readyAt > meta.time) return 0;
-  context.bill(payer);
-  const turnSteps = Math.min(stepsMax, TURN_STEPS);
-  return KEY_STEPS * SCANNED_KEYS + (hasDeferred ? copyDeferred : copyKeys)(context, journal, turnSteps);
+  if ((copy === undefined && !hasDeferred) || !isRunning(context, journal)) return undefined;
+  return {
+    payer,
+    // The entries of a feed that trims do not count as data.
+    addsData: refuses,
+    isPaused: !hasDeferred && fullness(context, journal) >= COPY_SHARE,
+    run: ({ stepsMax }) =>
+      KEY_STEPS * SCANNED_KEYS +
+      (hasDeferred ? copyDeferred : copyKeys)(context, journal, Math.min(stepsMax, TURN_STEPS)),
+  };
 }
 
 function onNotes(context: CommandContext, journal: Projection, notes: readonly Note[], next: Note | undefined): void {
@@ -289,4 +282,4 @@ function countsOf(journal: Projection): JournalCounts {
   return { notes: count, isStopped: stop !== "" };
 }
 
-export const feedHooks: JournalHooks = { onChange, onOverflow, onDue, onNotes, countsOf };
+export const feedHooks: JournalHooks = { onChange, onOverflow, nextWork, onNotes, countsOf };

@@ -8,12 +8,12 @@ import {
   memberKey,
   NO_MEMBER,
   type Projection,
+  type ScheduledWork,
+  type Turn,
   u48,
 } from "@quorate/machine";
 import { SearchIndex } from "./search-index.ts";
 
-/** A higher limit takes effect after so much time. */
-const WAIT_MS_MAX = 1000;
 const SCANNED_KEYS = 64;
 const KEY_STEPS = 8;
 /** The command leaves a larger key to the end of the commit, where it cannot make the command fail. */
@@ -52,51 +52,29 @@ export function beginBuild({ author, budget, projections }: CommandContext, inde
   scanSlice(index, Math.min(projections.stepsPerCommit, budget.steps) / 4, (key, entry) =>
     keyBytes(key, entry) > SMALL_KEY_BYTES ? undefined : index.update(key, entry),
   );
-  if (index.status.unscanned !== undefined) projections.schedule(index.projection);
+  if (index.status.unscanned !== undefined) projections.wake(index.projection);
 }
 
-/** The tenant pays for new entries, and the member of the command pays for a scan. A scan pauses at `maxmemory` and at the quota of bytes. */
-export function continueWork(context: CommandContext, projection: Projection, stepsMax: number): number {
-  const { allowances, keys, meta, projections, tenants } = context;
+/** The member of the command that began a scan pays for that scan. */
+export function nextWork(context: CommandContext, projection: Projection): ScheduledWork | undefined {
   const index = new SearchIndex(context, projection);
-  const purged = index.purge();
-  const [stale, { builder, unscanned }] = [index.staleKey, index.status];
-  if (purged > 0) projections.schedule(projection);
-  if (purged > 0 || (stale === undefined && unscanned === undefined)) return purged;
-  const [payer, tenant] = [stale === undefined ? builder - 1 : NO_MEMBER, tenants.at(meta.database)];
-  const isOverQuota = tenant !== undefined && tenant.bytes > 0 && tenants.usageOf(meta.database).bytes > tenant.bytes;
-  // The commands of a member come first. Timers have no such claim to the shared allowance.
-  const payerReadyAt = payer === NO_MEMBER ? allowances.readyAt(payer) : allowances.spareAt(payer);
-  const readyAt =
-    stale === undefined && (meta.isFull !== 0 || isOverQuota)
-      ? Number.POSITIVE_INFINITY
-      : Math.max(meta.time, payerReadyAt, tenant === undefined ? 0 : tenants.readyAt(tenant, false));
-  projections.schedule(projection, Math.min(meta.time + WAIT_MS_MAX, Math.ceil(readyAt)));
-  if (readyAt > meta.time) return 0;
-  context.bill(payer);
-  const add = (key: ByteString, entry: KeyEntry | undefined) => addWithinLimits(context, index, key, entry);
-  return stale === undefined ? scanSlice(index, stepsMax, add) : add(stale, keys.read(stale));
+  const { removedDocument } = index;
+  if (removedDocument !== undefined) return { run: () => index.purge(removedDocument) };
+  const { staleKey } = index;
+  if (staleKey !== undefined)
+    return { payer: NO_MEMBER, run: (turn) => add(turn, index, staleKey, context.keys.read(staleKey)) };
+  const { builder, unscanned } = index.status;
+  if (unscanned === undefined) return undefined;
+  return {
+    payer: builder - 1,
+    addsData: true,
+    run: (turn) => scanSlice(index, turn.stepsMax, (key, entry) => add(turn, index, key, entry)),
+  };
 }
 
 /** A key that needs more than a command may use counts as a failure. */
-function addWithinLimits(
-  context: CommandContext,
-  index: SearchIndex,
-  key: ByteString,
-  entry: KeyEntry | undefined,
-): number {
-  const { budget, meta, stepLimits, tenants } = context;
-  const { stepsUsed } = budget;
-  const [tenant, usage] = [tenants.at(meta.database), tenants.usageOf(meta.database)];
-  const outcome = context.runTask({
-    kind: "index",
-    grant: "whole",
-    limit: stepLimits.ofCommand("", NO_MEMBER),
-    run() {
-      // After an exception, the records of the index would have counted bytes that are undone.
-      new SearchIndex(context, index.projection).update(key, entry);
-      if (tenant !== undefined) tenants.checkGrowth(tenant, usage, false);
-    },
-  });
-  return budget.stepsUsed - stepsUsed + (outcome.kind === "done" ? 0 : index.update(key, entry, true));
+function add(turn: Turn, index: SearchIndex, key: ByteString, entry: KeyEntry | undefined): number {
+  // After an exception, the records of `index` would have counted bytes that are undone.
+  const { isDone, steps } = turn.attempt(() => new SearchIndex(index.context, index.projection).update(key, entry));
+  return steps + (isDone ? 0 : index.update(key, entry, true));
 }

@@ -11,7 +11,7 @@ import {
   OK,
   type Reply,
 } from "@quorate/machine";
-import { define, withoutChanges } from "../definition.ts";
+import { define, QUERY } from "../definition.ts";
 import { errors, excerpt } from "../errors.ts";
 import { Options } from "../options.ts";
 import { beginBuild } from "./build.ts";
@@ -154,15 +154,13 @@ export const indexCommands: readonly CommandDefinition[] = [
     run: (context) => array(projectionsOf(context).map(({ name }) => bulk(name))),
   }),
   define({
+    ...QUERY,
     syntax: "FT.INFO index",
     arity: 2,
-    keys: NO_KEYS,
     summary:
       "Returns the definition of an index, its size, its progress, the number of keys that do not fit its schema, and up to ten of them.",
     examples: [["FT.INFO films", "(error) ERR Unknown index name 'films'; FT._LIST returns the names"]],
-    run: withoutChanges((context, [name]) =>
-      describeIndex(existingIndex(context, name!), readFilter(context, "FT.INFO", name!)),
-    ),
+    run: (context, [name]) => describeIndex(existingIndex(context, name!), readFilter(context, "FT.INFO", name!)),
   }),
   define({
     ...GROWS,

@@ -13,6 +13,7 @@ import {
   ByteMap,
   type ByteString,
   type CommandContext,
+  type Entry,
   type KeyEntry,
   type ProjectedChange,
   type Projection,
@@ -133,7 +134,7 @@ export class SearchIndex {
     if (entry === undefined) return this.#remove(key, stepsMax);
     if (kind === "content") return this.update(key, entry);
     const before = this.#document(key);
-    if (kind === "fields") this.context.projections.schedule(this.projection);
+    if (kind === "fields") this.context.projections.wake(this.projection);
     else if (before !== undefined) this.#setDocument(key, before, { ...before, expireAt: entry.expireAt });
     return ENTRY_STEPS;
   }
@@ -164,16 +165,19 @@ export class SearchIndex {
     if (before.kind !== "indexed" || before.removalSteps <= stepsMax)
       return Math.max(before.removalSteps, this.#setEntries(before.id, before, undefined));
     this.#save(`x${u48(0)}${u48(before.id)}`, varint(before.length));
-    this.context.projections.schedule(this.projection);
+    this.context.projections.wake(this.projection);
     return ENTRY_STEPS;
   }
 
-  /** Removes the entries that one removed document has left. Returns the work in steps; 0 if there is no such document. */
-  purge(): number {
-    const [name, record] = this.#records.range({ from: "x", to: `x${u48(1)}`, limit: 1 })[0] ?? [];
-    if (name === undefined) return 0;
+  /** The record of the first removed document that has left entries. */
+  get removedDocument(): Entry | undefined {
+    return this.#records.range({ from: "x", to: `x${u48(1)}`, limit: 1 })[0];
+  }
+
+  /** Removes the entries of that document. Returns the work in steps. */
+  purge([name, record]: Entry): number {
     this.#records.set(name, undefined);
-    return this.#setEntries(readU48(name, 7), { kind: "indexed", length: new Unpacker(record!).varint() }, undefined);
+    return this.#setEntries(readU48(name, 7), { kind: "indexed", length: new Unpacker(record).varint() }, undefined);
   }
 
   #setEntries(id: number, before: Omit<Entries, "lists"> | undefined, entries: Entries | undefined): number {

@@ -1,13 +1,6 @@
 // The commands that read an index.
-import {
-  type Arguments,
-  bulk,
-  type CommandContext,
-  type CommandDefinition,
-  NO_KEYS,
-  type Reply,
-} from "@quorate/machine";
-import { define, withoutChanges } from "../definition.ts";
+import { type Arguments, bulk, type CommandContext, type CommandDefinition, type Reply } from "@quorate/machine";
+import { define, QUERY } from "../definition.ts";
 import { CREATE_BOOKS } from "../indexes/commands.ts";
 import { LIST } from "../indexes/entries.ts";
 import { aggregate } from "./aggregate.ts";
@@ -34,10 +27,10 @@ function tagValues(context: CommandContext, [name, fieldName]: Arguments): Reply
 
 export const queryCommands: readonly CommandDefinition[] = [
   define({
+    ...QUERY,
     syntax:
       "FT.SEARCH index query [NOCONTENT] [WITHSCORES] [VERBATIM] [RETURN count field [AS name] ...] [SORTBY field [ASC | DESC]] [LIMIT offset count] [HIGHLIGHT [FIELDS count field ...] [TAGS open close]] [SUMMARIZE [FIELDS count field ...] [FRAGS count] [LEN words] [SEPARATOR text]] [INKEYS count key ...] [INFIELDS count field ...] [SLOP words] [INORDER] [LANGUAGE language] [SCORER scorer] [PARAMS count name value ...] [DIALECT dialect]",
     arity: -3,
-    keys: NO_KEYS,
     summary:
       "Returns the number of keys that match a query, and by default the ten with the highest scores. Keys that the user may not read do not count.",
     examples: [
@@ -48,13 +41,13 @@ export const queryCommands: readonly CommandDefinition[] = [
         '1) (integer) 1\n2) "book:1"\n3) 1) "title"\n   2) "The Time Machine"',
       ],
     ],
-    run: withoutChanges(search),
+    run: search,
   }),
   define({
+    ...QUERY,
     syntax:
       "FT.AGGREGATE index query [VERBATIM] [ADDSCORES] [LOAD <* | count field [AS name] ...>] [GROUPBY count property ... [REDUCE function count argument ... [AS name]] ...] [SORTBY count property [ASC | DESC] ... [MAX count]] [APPLY expression AS name] [FILTER expression] [LIMIT offset count] [PARAMS count name value ...] [DIALECT dialect]",
     arity: -3,
-    keys: NO_KEYS,
     summary:
       "Makes a row of each key that matches a query, and passes the rows through the steps in their order. Each step can occur several times.",
     examples: [
@@ -64,22 +57,22 @@ export const queryCommands: readonly CommandDefinition[] = [
         '1) (integer) 1\n2) 1) "genre"\n   2) "essay"\n   3) "books"\n   4) "1"',
       ],
     ],
-    run: withoutChanges(aggregate),
+    run: aggregate,
   }),
   define({
+    ...QUERY,
     syntax: "FT.EXPLAIN index query [option ...]",
     arity: -3,
-    keys: NO_KEYS,
     summary: "Returns the tree of a query as text. It has the options of FT.SEARCH.",
     examples: [CREATE_BOOKS, ["FT.EXPLAIN books machines", '"WORD @title machines stem machin\\n"']],
-    run: withoutChanges(explainSearch),
+    run: explainSearch,
   }),
   define({
+    ...QUERY,
     syntax: "FT.TAGVALS index field",
     arity: 3,
-    keys: NO_KEYS,
     summary: "Returns the different tags of a field.",
     examples: [...BOOKS, ["FT.TAGVALS books genre", '1) "essay"\n2) "novel"']],
-    run: withoutChanges(tagValues),
+    run: tagValues,
   }),
 ];

@@ -1,0 +1,78 @@
+// Decides when the work that a module has scheduled may run, and who pays for it. A module only describes that work.
+
+import type { MemberNumber, Millis } from "@quorate/core";
+import type { Projection } from "../accounts/meta.ts";
+import { NO_MEMBER } from "../cluster/allowances.ts";
+import { isJournal } from "../keys/projections.ts";
+import type { Attempt, CommandContext, ScheduledWork } from "./module.ts";
+
+/** Paused work is tried again after this time. A limit rarely changes, but the readers of a journal often make space. */
+const PAUSE_MS = 1000;
+const JOURNAL_PAUSE_MS = 250;
+
+/** Runs one turn, or schedules it for the time at which its payers have steps. Returns its work in steps. */
+export function runTurn(
+  context: CommandContext,
+  projection: Projection,
+  work: ScheduledWork,
+  stepsMax: number,
+): number {
+  const { projections, time } = context;
+  const at = readyAt(context, projection, work);
+  const pauseMs = isJournal(projection) ? JOURNAL_PAUSE_MS : PAUSE_MS;
+  projections.schedule(projection, Math.min(time + pauseMs, Math.ceil(at)));
+  if (at > time) return 0;
+  if (work.payer !== undefined) context.bill(work.payer);
+  return work.run({ stepsMax, attempt: (run) => attempt(context, run) });
+}
+
+function readyAt(
+  context: CommandContext,
+  projection: Projection,
+  { addsData, isPaused, payer }: ScheduledWork,
+): Millis {
+  const { allowances, meta, tenants, time } = context;
+  if (isPaused === true || (addsData === true && isFull(context))) return Infinity;
+  if (payer === undefined) return time;
+  const tenant = tenants.at(meta.database);
+  return Math.max(
+    time,
+    // The commands of a member come first. Timers have no such claim to the shared allowance.
+    payer === NO_MEMBER ? allowances.readyAt(payer) : allowances.spareAt(payer),
+    tenant === undefined ? 0 : isJournal(projection) ? tenants.journalsReadyAt : tenants.readyAt(tenant, false),
+  );
+}
+
+function isFull({ meta, tenants }: CommandContext): boolean {
+  const quota = tenants.at(meta.database)?.bytes ?? 0;
+  return meta.isFull !== 0 || (quota > 0 && tenants.usageOf(meta.database).bytes > quota);
+}
+
+function attempt(context: CommandContext, run: () => void): Attempt {
+  const { budget, meta, stepLimits, tenants } = context;
+  const { stepsUsed } = budget;
+  const [tenant, usage] = [tenants.at(meta.database), tenants.usageOf(meta.database)];
+  const outcome = context.runTask({
+    kind: "index",
+    grant: "whole",
+    limit: stepLimits.ofCommand("", NO_MEMBER),
+    run() {
+      run();
+      if (tenant !== undefined) tenants.checkGrowth(tenant, usage, false);
+    },
+  });
+  return { isDone: outcome.kind === "done", steps: budget.stepsUsed - stepsUsed };
+}
+
+/**
+ * Bills the running deadline to the member with the most steps left, if that member has half of the steps that it can save. Its
+ * commands get the other half. Returns the log time from which the member has these steps.
+ */
+export function billOneOf(context: CommandContext, members: readonly MemberNumber[]): Millis {
+  const { allowances, time } = context;
+  if (members.length === 0) return time;
+  const payer = members.reduce((best, other) => (allowances.spareAt(other) < allowances.spareAt(best) ? other : best));
+  const at = allowances.spareAt(payer);
+  if (at <= time) context.bill(payer);
+  return at;
+}
