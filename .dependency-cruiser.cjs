@@ -56,6 +56,13 @@ module.exports = {
       inside("(core|evm|lua|machine|server)/"),
       API_TYPES,
     ]),
+    {
+      name: "a-service-gets-only-the-host",
+      comment: "The internals of the kernel give access to savepoints, tenants and the budget.",
+      severity: "error",
+      from: { path: "^services/[^/]+/src/", pathNot: "\\.test\\.ts$" },
+      to: { path: inside("machine/src/internals\\.ts") },
+    },
     only("a-module-is-deterministic", "^services/([^/]+)/src/module/", [
       "^services/$1/src/module/",
       inside("(core|evm|lua|machine)/"),

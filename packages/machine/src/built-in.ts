@@ -25,11 +25,12 @@ import { tenantCommands } from "./features/users/tenant-commands.ts";
 import { votesModule } from "./features/votes/module.ts";
 import { workCommands } from "./features/work/commands.ts";
 import { EXPIRY } from "./keys/keyspace.ts";
-import type { BuiltInModule, CommandTable, Module } from "./run/module.ts";
+import type { BuiltInModule, CommandTable } from "./run/kernel-context.ts";
+import type { Module } from "./run/module.ts";
 import { releases } from "./run/release.ts";
 import { tableOf } from "./run/table.ts";
 
-const keysModule: Module = {
+const keysModule: BuiltInModule = {
   name: "keys",
   families: [changeCommands, evictionCommands],
   deadlines: [

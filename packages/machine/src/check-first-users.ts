@@ -5,6 +5,7 @@ import { USER_NAME } from "./access/users.ts";
 import { DEFAULT_CONFIG } from "./base/config.ts";
 import { commandTable } from "./built-in.ts";
 import type { Cluster } from "./cluster/members.ts";
+import { membershipOf } from "./features/members/selection.ts";
 import { createFirstUsers } from "./features/users/first-users.ts";
 import type { Module } from "./run/module.ts";
 import { openParts } from "./run/parts.ts";
@@ -26,7 +27,7 @@ export function checkFirstUsers(cluster: Cluster, modules: readonly Module[]): v
   const store = new MemoryStore();
   const digests = new Digests(store, [fastDigester, fastDigester]);
   const parts = openParts(store, digests, DEFAULT_CONFIG, CACHE_BYTES, cluster);
-  const runner = new Runner({ commands: commandTable(modules, level), parts, stages: STAGES });
+  const runner = new Runner({ commands: commandTable(modules, level), parts, membershipOf, stages: STAGES });
   runner.beginCommit({ index: 1, time: 0, chainDigest: "" }, 0);
   for (const [at, reply] of createFirstUsers(runner).entries()) {
     if (reply.kind !== "error") continue;

@@ -7,17 +7,17 @@ export type { User } from "./access/user.ts";
 export { DEFAULT_USER, OPEN as OPEN_USER, SHA256 } from "./access/user-rules.ts";
 export { USER_NAME } from "./access/users.ts";
 export {
-  Budget,
   COMPILED_BYTES_MAX,
   COMPILED_MAX,
+  type Meter,
   SCRIPT_BYTES_MAX,
+  SHA1_BYTES_PER_STEP,
   SIGNATURE_STEPS,
   STEP_LIMIT_MAX,
 } from "./accounts/budget.ts";
 export type { Deadline } from "./accounts/deadlines.ts";
 export type { Projection } from "./accounts/meta.ts";
 export { POSTPONED, RESUME } from "./accounts/postponed.ts";
-export type { Records } from "./accounts/records.ts";
 export { NO_USER, type OwnerId } from "./accounts/usage.ts";
 export {
   defineModule,
@@ -72,6 +72,7 @@ export {
   FIRST_KEY,
   type KeyAccess,
   type KeySpec,
+  type KnownCommand,
   keysOf,
   type Message,
   NESTING_MAX,
@@ -150,42 +151,34 @@ export { REPORT_REFUSAL } from "./features/audit/audited-commands.ts";
 export { compileRules, type KeyTest } from "./features/audit/rules.ts";
 export { isLease } from "./features/locks/leases.ts";
 export { checkJoin } from "./features/members/commands.ts";
-export { removeObserver } from "./features/members/observers.ts";
-export { prepareDigester, putObserver, seatMembers } from "./features/members/selection.ts";
 export { PART } from "./features/parts/commands.ts";
 export { PARTS_MAX } from "./features/parts/parts.ts";
-export { Scripts } from "./features/scripts/scripts.ts";
 export { type UserChange, userChanges } from "./features/users/commands.ts";
-export { mayEnterByzantineMode } from "./features/users/trust.ts";
-export { isApprovedBy } from "./features/votes/authority.ts";
 export { ballotMessage } from "./features/votes/signature.ts";
 export type { Collection } from "./keys/collection.ts";
 export { CountedIndex, filtered, isBulk, isLargePart, type TreeEdit, type TreeEntry } from "./keys/counted-index.ts";
-export { spareBytes } from "./keys/eviction.ts";
+export type { LocatedProjection } from "./keys/databases.ts";
 export { DOCUMENT, type KeyEntry } from "./keys/headers.ts";
-export { EVICTION_POLICIES, recentUses, useOrder } from "./keys/key-uses.ts";
-export { EXPIRE_AT_MAX, Keyspace, keyBytes } from "./keys/keyspace.ts";
+export { EVICTION_POLICIES, recentUses } from "./keys/key-uses.ts";
+export { EXPIRE_AT_MAX, keyBytes } from "./keys/keyspace.ts";
 export type { JournalChange, Note, ProjectedChange, ProjectionRecords } from "./keys/projections.ts";
 export { type Census, createMachine, type Machine, type MachineOptions } from "./machine.ts";
 export { piecesFrom, type Restoration, restoreAsNew, SnapshotError } from "./machine-snapshot.ts";
+export type { CommandContext, HostKeys, HostRecords, UnpaidWork } from "./run/host.ts";
+export type { CommandTable, TableEntry } from "./run/kernel-context.ts";
 export type {
-  CommandContext,
   CommandDefinition,
   CommandFamily,
-  CommandTable,
   DeadlineKind,
   JournalCounts,
   JournalHooks,
   Module,
   RecordKind,
   ScheduledWork,
-  TableEntry,
   Turn,
-  UnpaidWork,
 } from "./run/module.ts";
 export type { WorkObserver } from "./run/runner.ts";
 export { commandsWithin, type InnerCommand, mayGrow, mayGrowJournals } from "./run/table.ts";
-export { type LocatedProjection, projectionsWhere } from "./run/upkeep.ts";
 export { Batch } from "./store/batch.ts";
 export { cryptographicDigester } from "./store/cryptographic-digester.ts";
 export { type ContentHash, type Digester, fastDigester } from "./store/digester.ts";

@@ -1,4 +1,5 @@
 export { Guard } from "./access/guard.ts";
+export { Budget } from "./accounts/budget.ts";
 export { unpackMeta } from "./accounts/meta.ts";
 export { countRecord } from "./accounts/records.ts";
 export { UsageTable } from "./accounts/usage.ts";
@@ -6,6 +7,7 @@ export { errorWords } from "./base/error-words.ts";
 export { META_KEY, SMALL_RECORD_BYTES } from "./base/layout.ts";
 export { Levels } from "./cluster/levels.ts";
 export { UsedSignatures } from "./features/replies/signatures.ts";
+export type { Keyspace } from "./keys/keyspace.ts";
 export { ENTRIES_MAX } from "./keys/tree-node.ts";
 export { openParts } from "./run/parts.ts";
 export { Runner } from "./run/runner.ts";

@@ -38,8 +38,8 @@ import { BUILT_IN_MODULES, commandTable } from "./built-in.ts";
 import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, supportOf } from "./cluster/levels.ts";
 import type { Cluster, Roster } from "./cluster/members.ts";
 import { type AuditCensus, auditCensus } from "./features/audit/trails.ts";
+import { membershipOf } from "./features/members/selection.ts";
 import { Receipts } from "./features/receipts/receipts.ts";
-import { Scripts } from "./features/scripts/scripts.ts";
 import { takeReport } from "./features/settings/eviction.ts";
 import { createFirstUsers } from "./features/users/first-users.ts";
 import { lacksKeyAdministrator } from "./features/users/trust.ts";
@@ -50,7 +50,8 @@ import { DeadlinePassed } from "./keys/keyspace.ts";
 import { isJournal, type ProjectionCensus } from "./keys/projections.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
-import type { CommandTable, JournalCounts, Module } from "./run/module.ts";
+import type { CommandTable } from "./run/kernel-context.ts";
+import type { JournalCounts, Module } from "./run/module.ts";
 import { type OpenParts, openParts } from "./run/parts.ts";
 import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
@@ -167,7 +168,14 @@ export class Machine {
     const parts = openParts(this.#store, new Digests(this.#store, this.#digesters), this.config, cacheBytes, cluster);
     parts.members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
     parts.budget.onLong = () => this.onLongCommand?.();
-    const options = { commands, parts, stages: STAGES, skipped: new Set(this.#options.skip), observer: this.observer };
+    const options = {
+      commands,
+      parts,
+      membershipOf,
+      stages: STAGES,
+      skipped: new Set(this.#options.skip),
+      observer: this.observer,
+    };
     const [runner, reader] = [new Runner({ ...options, watching: BUILT_IN_MODULES }), new Runner(options)];
     const { projections } = parts;
     projections.onChange = (change) => moduleOfProjection(commands, change.projection).onKeyChange!(runner, change);
@@ -258,7 +266,7 @@ export class Machine {
 
   /** Whether the data exceed `maxmemory`, and nothing can be evicted. */
   get isFull(): boolean {
-    return this.#parts.meta.isFull !== 0;
+    return this.#parts.keys.isFull;
   }
 
   get census(): Census {
@@ -272,7 +280,7 @@ export class Machine {
       keys: sum("keyCount"),
       leases: sum("leaseCount"),
       sessions: meta.sessionCount,
-      scripts: new Scripts(this.#reader).count,
+      scripts: this.#reader.scripts.count,
       suspended: meta.suspendedCount,
       polls: pollCensus(this.#reader),
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),

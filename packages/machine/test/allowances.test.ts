@@ -22,8 +22,8 @@ const work: CommandDefinition = {
   summary: "",
   syntax: "",
   examples: [],
-  run({ budget }, [steps]) {
-    budget.step(Number(steps));
+  run({ meter }, [steps]) {
+    meter.step(Number(steps));
     return OK;
   },
 };

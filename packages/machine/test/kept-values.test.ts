@@ -12,6 +12,7 @@ import {
   type Reply,
   replyBytes,
 } from "../src/index.ts";
+import type { KernelContext } from "../src/run/kernel-context.ts";
 
 function driverWith(run: CommandDefinition["run"]): Driver {
   const command = {
@@ -53,8 +54,8 @@ it("a session repeats PFCOUNT of the highest registers", () => {
 });
 
 it("a negative size of the data reaches the store and comes back", () => {
-  const driver = driverWith(({ meta }) => {
-    meta.dataBytes -= 1000;
+  const driver = driverWith((context) => {
+    (context as KernelContext).meta.dataBytes -= 1000;
     return OK;
   });
   driver.run("FAULTY.RUN");

@@ -28,6 +28,7 @@ import {
   SnapshotError,
 } from "../src/index.ts";
 import { DeadlinePassed } from "../src/keys/keyspace.ts";
+import type { KernelContext } from "../src/run/kernel-context.ts";
 
 /** A store with an independent implementation: a sorted array. */
 class ArrayStore extends MemoryStore {
@@ -108,7 +109,7 @@ describe("a commit", () => {
         summary: "Changes a lot and throws.",
         syntax: "",
         examples: [],
-        run(context) {
+        run(context: KernelContext) {
           const { keys } = context;
           keys.writeString("a", "vandalised", "set", 5_000_000);
           keys.writeString("b", "new", "set");

@@ -200,7 +200,7 @@ describe("records with owners and without deadlines", () => {
   const put: CommandDefinition = {
     ...notes("diary").families[0]!.commands[0]!,
     run(context, [key = ""]) {
-      context.records(kind).put(key, "", context.owners.idOf(context.user));
+      context.records(kind).put(key, "", context.access.owner.id);
       return OK;
     },
   };

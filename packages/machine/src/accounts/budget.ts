@@ -36,7 +36,6 @@ const FREE_LOADS = 1024;
 const LOADED_BYTES_MIN = 32;
 /** A loop takes a few nanoseconds for each byte. */
 const BYTES_PER_STEP = 128;
-const HASHED_BYTES_PER_STEP = 32;
 const UNPACKED_PER_STEP = 4;
 
 /** After so many steps of a command, the budget calls `onLong`. */
@@ -52,8 +51,31 @@ export const COMPILED_BYTES_MAX: number = 2 * SCRIPT_BYTES_MAX;
 /** For a signature that the replica checks with its native library. */
 export const SIGNATURE_STEPS = 300;
 
-/** For SHA-256 in plain JavaScript. */
+/** For hashes in plain JavaScript. */
+export const SHA1_BYTES_PER_STEP = 32;
 export const SHA256_BYTES_PER_STEP = 16;
+
+/** Counts the work that a module does itself. A function throws `OverBudget` if the running unit of work exceeds a limit. */
+export interface Meter {
+  /** The steps that the running work may still use. */
+  readonly stepsLeft: number;
+  /** The bytes of large records that the running work may still read. */
+  readonly readBytesLeft: number;
+  /** The sum of `build`. Code that drops the counted objects restores the earlier sum. */
+  builtBytes: number;
+  /** Counts steps; by default one. A step takes about half a microsecond. */
+  step(count?: number): void;
+  /** Counts a loop over the bytes of strings. By default, a step pays for 128 bytes. */
+  readBytes(bytes: number, bytesPerStep?: number): void;
+  /** Counts a small object that the unit keeps in memory, once for each `identity`. The first 1,024 of them are free. */
+  load(identity: unknown, bytes: number): void;
+  /** Counts objects that the running command may keep until it returns. They share the limit of its records. */
+  build(bytes: number): void;
+  /** Counts values of a record before they are unpacked. The reply counts them too, but only if the command succeeds. */
+  unpack(values?: number): void;
+  /** Tells the replica that the work takes long. An interpreter calls it if it counts its own steps for a long time before `step`. */
+  reportLong(): void;
+}
 
 /** The steps that one unit of work may use. */
 export interface StepLimit {
@@ -117,7 +139,7 @@ interface Passive {
 }
 
 /** What one unit of work may still use. */
-class Meter {
+class UnitBudget {
   steps = 0;
   bytes = 0;
   readBytes = 0;
@@ -145,10 +167,10 @@ class Meter {
   inner: Room | undefined = undefined;
   readonly grant: Grant;
   readonly limit: StepLimit;
-  readonly parent: Meter | undefined;
+  readonly parent: UnitBudget | undefined;
   room: Room;
 
-  constructor(grant: Grant, limit: StepLimit, parent: Meter | undefined, room: Room) {
+  constructor(grant: Grant, limit: StepLimit, parent: UnitBudget | undefined, room: Room) {
     this.grant = grant;
     this.limit = limit;
     this.parent = parent;
@@ -168,7 +190,7 @@ export const UPKEEP_LIMIT: StepLimit = { steps: STEP_LIMIT_MAX, exceeded: errors
 /** For a fixed amount of work, and for the records that the kernel writes about a unit that has ended. */
 const AMPLE = 2 ** 40;
 
-export class Budget {
+export class Budget implements Meter {
   /** Called once in a unit of work that takes long. It must not use the machine. */
   onLong: (() => void) | undefined;
   /** The steps of all units that this process has ended. Only a difference is the same on all replicas. */
@@ -182,15 +204,15 @@ export class Budget {
   recordBytes = 0;
   readonly #config: MachineConfig;
   /** Between units. No code of a feature runs on it. */
-  readonly #idle: Meter;
+  readonly #idle: UnitBudget;
   /** Of the running unit. */
-  #unit: Meter;
+  #unit: UnitBudget;
   /** `#unit`, or that of a passive journal inside it. */
-  #meter: Meter;
+  #meter: UnitBudget;
 
   constructor(config: MachineConfig) {
     this.#config = config;
-    this.#meter = this.#unit = this.#idle = new Meter("upkeep", UPKEEP_LIMIT, undefined, new Room(config));
+    this.#meter = this.#unit = this.#idle = new UnitBudget("upkeep", UPKEEP_LIMIT, undefined, new Room(config));
     this.#refillIdle();
   }
 
@@ -205,12 +227,10 @@ export class Budget {
     this.#idle.longAt = 0;
   }
 
-  /** Steps that the running work may still use. */
-  get steps(): number {
+  get stepsLeft(): number {
     return this.#meter.steps;
   }
 
-  /** Bytes of large records that the running work may still read. */
   get readBytesLeft(): number {
     return this.#meter.readBytes;
   }
@@ -265,7 +285,7 @@ export class Budget {
   begin(grant: Grant, limit: StepLimit, words: readonly ByteString[] = NO_WORDS): void {
     const config = this.#config;
     const room = grant === "query" ? new Room(config) : this.#unit.room;
-    const meter = new Meter(grant, limit, this.#unit, room);
+    const meter = new UnitBudget(grant, limit, this.#unit, room);
     this.#unit = this.#meter = meter;
     if (grant === "upkeep") {
       const bytes = Math.max(config.recordBytesPerCommand, DEFAULT_CONFIG.recordBytesPerCommand) + room.usedBytes;
@@ -313,8 +333,8 @@ export class Budget {
     if (command !== undefined) deduct((command.inner ??= new Room(this.#config)), meter, { steps, bytes });
   }
 
-  get #outermostCommand(): Meter | undefined {
-    let found: Meter | undefined;
+  get #outermostCommand(): UnitBudget | undefined {
+    let found: UnitBudget | undefined;
     for (let meter = this.#unit; meter.grant !== "upkeep"; meter = meter.parent!) found = meter;
     return found;
   }
@@ -354,7 +374,7 @@ export class Budget {
     const passive = (this.#unit.passive ??= { steps: 0, extraSteps: 0, extraBytes: 0, byRank: [] });
     const steps = Math.min(most?.steps ?? AMPLE, isWhole ? AMPLE : outer.steps);
     const bytes = Math.min(most?.bytes ?? AMPLE, isWhole ? AMPLE : outer.bytes);
-    const meter = (this.#meter = new Meter(outer.grant, outer.limit, outer, outer.room));
+    const meter = (this.#meter = new UnitBudget(outer.grant, outer.limit, outer, outer.room));
     meter.give(steps, bytes, bytes, 0);
     meter.freeLoads = AMPLE;
     const longAt = (meter.longAt = outer.longAt === 0 ? 0 : Math.max(0, steps - LONG_STEPS + passive.steps));
@@ -402,31 +422,23 @@ export class Budget {
     }
   }
 
-  /** A step takes about half a microsecond. */
   step(count = 1): void {
     const meter = this.#meter;
     meter.steps -= count;
     if (meter.steps >= meter.longAt) return;
     // Not `< 0`: a NaN must not lift the limit.
-    if (!(meter.steps >= 0)) throw this.stepsExceeded();
+    if (!(meter.steps >= 0)) throw new OverBudget(meter.limit.exceeded(meter.limit.steps));
     this.reportLong();
   }
 
-  stepsExceeded(): OverBudget {
-    const { exceeded, steps } = this.#meter.limit;
-    return new OverBudget(exceeded(steps));
-  }
-
-  /** For code that counts its own steps for a long time before it calls `step`. */
   reportLong(): void {
     if (this.#meter.longAt === 0) return;
     this.#meter.longAt = 0;
     if (this.onLong !== undefined) allowGlobals(this.onLong);
   }
 
-  /** For loops over the bytes of strings. */
-  readBytes(bytes: number): void {
-    this.step(Math.ceil(bytes / BYTES_PER_STEP));
+  readBytes(bytes: number, bytesPerStep: number = BYTES_PER_STEP): void {
+    this.step(Math.ceil(bytes / bytesPerStep));
   }
 
   /** Counts a large record as if it came from the disk. */
@@ -451,7 +463,6 @@ export class Budget {
     return this.#meter.room.records?.get(key) ?? 0;
   }
 
-  /** Counts values of a record before they are unpacked. The reply counts them too, but only if the command succeeds. */
   unpack(values = 1): void {
     const unpaid = this.#meter.unpaidValues + values;
     this.#meter.unpaidValues = unpaid % UNPACKED_PER_STEP;
@@ -459,7 +470,6 @@ export class Budget {
     this.build(VALUE_BYTES * values);
   }
 
-  /** Counts objects that the running command may keep until it returns. They share the limit of its records. */
   build(bytes: number): void {
     const meter = this.#meter;
     const max = this.#config.recordBytesPerCommand;
@@ -468,18 +478,12 @@ export class Budget {
       throw new OverBudget(errors.commandRecordBytes.reply(max));
   }
 
-  /** The sum of `build`. Code that drops the counted objects restores the earlier sum. */
   get builtBytes(): number {
     return this.#meter.builtBytes;
   }
 
   set builtBytes(bytes: number) {
     this.#meter.builtBytes = bytes;
-  }
-
-  /** For the SHA-1 hash of a string. */
-  hash(bytes: number): void {
-    this.step(Math.ceil(bytes / HASHED_BYTES_PER_STEP));
   }
 
   /** Counts a script as if no replica had compiled it before this commit. */
@@ -508,7 +512,7 @@ export class Budget {
     this.#meter.bytes += bytes + RECORD_BYTES;
   }
 
-  /** Counts a small record that the unit reads, once: a cache, or a short part of the record, can keep it in memory. */
+  /** The kernel calls it for each small record that it reads: a cache, or a short part of the record, can keep it in memory. */
   load(identity: unknown, bytes: number): void {
     const meter = this.#meter;
     if (--meter.freeLoads >= 0 || bytes < LOADED_BYTES_MIN) return;
@@ -525,7 +529,7 @@ export class Budget {
   }
 }
 
-function deduct(room: Room, meter: Meter, { steps, bytes }: Cost): void {
+function deduct(room: Room, meter: UnitBudget, { steps, bytes }: Cost): void {
   room.steps -= steps;
   room.bytes -= bytes;
   room.readBytes -= meter.readBytesGranted - meter.readBytes;

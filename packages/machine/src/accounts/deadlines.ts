@@ -16,7 +16,7 @@ export interface LaneName {
   readonly tenant: number;
   /** The id of a user; `NO_USER` for keys, and for work of the cluster. */
   readonly owner: number;
-  /** The name of a `DeadlineKind`. */
+  /** The name of a `BuiltInDeadline`. */
   readonly kind: string;
 }
 

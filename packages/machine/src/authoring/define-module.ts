@@ -7,7 +7,8 @@ import { DeclaredError } from "../base/command-error.ts";
 import { verbatimReply } from "../base/error-words.ts";
 import { errors } from "../base/errors.ts";
 import { array, bulk, double, integer, NULL, type Reply } from "../base/reply.ts";
-import { type CommandContext, type CommandDefinition, MODULE_NAME, type Module } from "../run/module.ts";
+import type { CommandContext } from "../run/host.ts";
+import { type CommandDefinition, MODULE_NAME, type Module } from "../run/module.ts";
 import { checkDepth, type Json, ModuleState, Refusal } from "./module-state.ts";
 
 /** What a command may depend on, besides its arguments and its state. */

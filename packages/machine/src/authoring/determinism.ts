@@ -5,7 +5,8 @@ import { InvariantError } from "@quorate/core";
 import { forbidGlobals, isGuarded } from "../base/forbidden-globals.ts";
 import { packReply } from "../base/pack-reply.ts";
 import type { Reply } from "../base/reply.ts";
-import type { CommandContext, CommandDefinition, Module } from "../run/module.ts";
+import type { KernelContext } from "../run/kernel-context.ts";
+import type { CommandDefinition, Module } from "../run/module.ts";
 import { StoreFailure } from "../store/store.ts";
 
 /** Adds the check to all commands, which then run twice. Hooks run once, without the forbidden globals. */
@@ -35,7 +36,8 @@ export function guardModules(modules: readonly Module[]): readonly Module[] {
 function guarded(command: CommandDefinition): CommandDefinition {
   return {
     ...command,
-    run(context, args) {
+    // The check is a part of the kernel, and the kernel passes its own context to each module.
+    run(context: KernelContext, args) {
       // The check of the outer command covers this one. Otherwise each level of nesting would double the work.
       if (isGuarded()) return command.run(context, args);
       const first = context.rehearse(() => outcomeOf(command, context, args));
@@ -58,7 +60,7 @@ interface Outcome {
   readonly error?: unknown;
 }
 
-function outcomeOf(command: CommandDefinition, context: CommandContext, args: readonly string[]): Outcome {
+function outcomeOf(command: CommandDefinition, context: KernelContext, args: readonly string[]): Outcome {
   const from = context.savepoints.save();
   const write = (): string => context.savepoints.changesSince(from);
   try {

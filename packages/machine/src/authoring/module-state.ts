@@ -2,9 +2,9 @@
 // state. Values are stored as canonical JSON, so that equal values are equal bytes on all replicas, and reads return
 // copies.
 import { invariant } from "@quorate/core";
-import type { Records } from "../accounts/records.ts";
 import { afterPrefix, type ByteString, textOf, utf8 } from "../base/byte-string.ts";
 import { errors } from "../base/errors.ts";
+import type { HostRecords } from "../run/host.ts";
 
 /** The error reply of a module's command. All changes of the command are undone. */
 export class Refusal extends Error {
@@ -34,10 +34,10 @@ const KEY_BYTES_MAX = 1024;
 const DEPTH_MAX = 64;
 
 export class ModuleState {
-  readonly #records: Records;
+  readonly #records: HostRecords;
   readonly #writable: boolean;
 
-  constructor(records: Records, writable: boolean) {
+  constructor(records: HostRecords, writable: boolean) {
     this.#records = records;
     this.#writable = writable;
   }

@@ -88,10 +88,14 @@ export function distinctRanks(random: Random, size: number, count: number): numb
  */
 export function repeatedChoices<T>(
   {
-    budget,
+    meter,
     random,
     config,
-  }: { readonly budget: { step(): void }; readonly random: Random; readonly config: MachineConfig },
+  }: {
+    readonly meter: { step(): void };
+    readonly random: Random;
+    readonly config: Pick<MachineConfig, "replyBytesMax">;
+  },
   size: number,
   count: number,
   choose: (rank: number) => { readonly chosen: T; readonly bytes: number },
@@ -100,7 +104,7 @@ export function repeatedChoices<T>(
   let bytes = VALUE_BYTES * count;
   for (let left = count; left > 0; left--) {
     if (bytes > config.replyBytesMax) throw wouldExceed(config.replyBytesMax);
-    budget.step();
+    meter.step();
     const { chosen, bytes: more } = choose(random.below(size));
     bytes += more;
     choices.push(chosen);

@@ -1,8 +1,9 @@
 // Selects the database that `Keyspace` and the records of tenants use.
 
 import type { Budget } from "../accounts/budget.ts";
-import type { Meta } from "../accounts/meta.ts";
-import { type Database, databaseFields, newDatabase } from "../base/database-names.ts";
+import type { Meta, Projection } from "../accounts/meta.ts";
+import { BYTES_TOLERANCE, type Tenants } from "../accounts/tenants.ts";
+import { type Database, databaseFields, isTenant, newDatabase } from "../base/database-names.ts";
 import type { ChangeLog } from "./change-log.ts";
 import type { Headers } from "./headers.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -15,6 +16,18 @@ interface DatabasesParts {
   readonly log: ChangeLog;
   readonly meta: Meta;
   readonly projections: Projections;
+  readonly tenants: Tenants;
+}
+
+export type LocatedProjection = Projection & { readonly database: number };
+
+const PROJECTIONS_PER_STEP = 16;
+
+/** Size of the keys and values of all databases. */
+export function dataBytes(meta: Meta): number {
+  let bytes = meta.dataBytes;
+  for (const database of meta.databases.all.values()) bytes += database.dataBytes;
+  return bytes;
 }
 
 export class Databases {
@@ -24,6 +37,7 @@ export class Databases {
   readonly #log: ChangeLog;
   readonly #meta: Meta;
   readonly #projections: Projections;
+  readonly #tenants: Tenants;
 
   constructor(parts: DatabasesParts) {
     this.#budget = parts.budget;
@@ -32,6 +46,24 @@ export class Databases {
     this.#log = parts.log;
     this.#meta = parts.meta;
     this.#projections = parts.projections;
+    this.#tenants = parts.tenants;
+  }
+
+  /** The database that `keys` uses. */
+  get selected(): number {
+    return this.#meta.database;
+  }
+
+  /**
+   * The bytes that the selected database may still take, with the tolerance above `maxmemory` and above the quota of its tenant. It
+   * limits data that grows after the checks of a command, such as the notes of a journal.
+   */
+  get spareBytes(): number {
+    const meta = this.#meta;
+    return Math.min(
+      this.#tenants.spareBytes(meta.database),
+      meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
+    );
   }
 
   /** Chooses the database for `keys`. */
@@ -51,6 +83,23 @@ export class Databases {
     const result = run();
     this.select(current);
     return result;
+  }
+
+  /** Removes the keys of the selected database. Outside of tenants, it also flushes the other numbered databases. */
+  flushAll(): void {
+    const others = isTenant(this.selected) ? [] : [...this.#meta.databases.all.keys()];
+    for (const database of others) if (!isTenant(database)) this.visit(database, () => this.#keys.flush());
+    this.#keys.flush();
+  }
+
+  /** Returns the projections of all databases that pass the test, oldest first. */
+  projectionsWhere(test: (projection: Projection) => boolean): LocatedProjection[] {
+    return [...this.#meta.projections]
+      .flatMap(([keyspace, all]) => {
+        this.#budget.step(Math.floor(all.length / PROJECTIONS_PER_STEP));
+        return all.filter(test).map((each) => ({ ...each, database: this.withKeyspace(keyspace)! }));
+      })
+      .sort((one, other) => one.id - other.id);
   }
 
   /** Removes the counts of a database that is empty and is not selected. */

@@ -5,12 +5,12 @@
 
 import type { Millis } from "@quorate/core";
 import type { Meta } from "../accounts/meta.ts";
-import { BYTES_TOLERANCE, type Tenants } from "../accounts/tenants.ts";
+import type { Tenants } from "../accounts/tenants.ts";
 import { ByteMap } from "../base/byte-map.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { u48 } from "../base/packing.ts";
 import type { Random } from "../base/random.ts";
-import type { Databases } from "./databases.ts";
+import { type Databases, dataBytes } from "./databases.ts";
 import type { KeyEntry } from "./headers.ts";
 import { EVICTION_POLICIES, type KeyReads, recentUses } from "./key-uses.ts";
 import { type Keyspace, LEASES } from "./keyspace.ts";
@@ -38,24 +38,6 @@ const FAILURES_MAX = 64;
 const POSITIONS = 2 ** 48;
 /** A state without keys takes memory, too. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;
-
-/** Size of the keys and values of all databases. */
-export function dataBytes(meta: Meta): number {
-  let bytes = meta.dataBytes;
-  for (const database of meta.databases.all.values()) bytes += database.dataBytes;
-  return bytes;
-}
-
-/**
- * For data that grows after the checks of a command, such as the notes of a journal: what the current database may still take, with
- * the tolerance above the limit of the cluster and above the quota of its tenant.
- */
-export function spareBytes({ meta, tenants }: Pick<EvictionParts, "meta" | "tenants">): number {
-  return Math.min(
-    tenants.spareBytes(meta.database),
-    meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
-  );
-}
 
 const excessBytes = (meta: Meta): number => EMPTY_BYTES + dataBytes(meta) - meta.dataBytesMax;
 const exceedsLimit = (meta: Meta): boolean => excessBytes(meta) > 0;

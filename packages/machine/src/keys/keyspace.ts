@@ -160,6 +160,16 @@ export class Keyspace {
     return this.#meta.keyCount;
   }
 
+  /** Whether the data exceed `maxmemory`, and nothing can be evicted. */
+  get isFull(): boolean {
+    return this.#meta.isFull !== 0;
+  }
+
+  /** The order of uses by which the eviction policy chooses keys; undefined if it does not count uses. */
+  get useOrder(): "lru" | "lfu" | undefined {
+    return useOrder(this.#meta);
+  }
+
   /** Throws `DeadlinePassed` in a query if the deadline has passed by the wall clock, but not in log time. */
   checkDeadline(deadline: Millis): void {
     if (this.wall !== undefined && deadline > this.#meta.time && deadline <= this.wall)
@@ -170,6 +180,11 @@ export class Keyspace {
   read(key: ByteString): KeyEntry | undefined {
     const entry = this.#headers.get(key);
     return entry && this.#live(key, entry);
+  }
+
+  /** As `read`, but it also returns an expired key, and never removes one. So the hook of a change may call it. */
+  peek(key: ByteString): KeyEntry | undefined {
+    return this.#headers.get(key);
   }
 
   /** As `read`, with the value. Throws if the key has another type. */

@@ -49,6 +49,8 @@ interface Report extends Pick<ProjectedChange, "key" | "entry" | "kind"> {
 export interface JournalChange extends Omit<Report, "edited"> {
   /** Of the tree with the elements: in a sorted set and a stream, the second one. */
   readonly edits: readonly TreeEdit[] | undefined;
+  /** A command has made the change, so the journal may refuse it. Expiry and eviction cannot be refused. */
+  readonly isOfCommand: boolean;
 }
 
 export interface Note {
@@ -313,7 +315,7 @@ export class Projections {
     const { key, before, entry, kind } = report;
     let change: JournalChange | undefined;
     const { budget, config } = this.#parts;
-    const removalEnd = this.steps + Math.min(config.stepsPerCommit, Math.floor(REMOVAL_SHARE * budget.steps));
+    const removalEnd = this.steps + Math.min(config.stepsPerCommit, Math.floor(REMOVAL_SHARE * budget.stepsLeft));
     let compared = 0;
     let journals = 0;
     for (const projection of this.all) {
@@ -324,7 +326,7 @@ export class Projections {
       if (output?.key === key) this.exempt(projection, Math.min(output.bytes, entry?.trees?.scores?.bytes ?? 0));
       if (output?.key === key || !prefixes.some((prefix) => key.startsWith(prefix))) continue;
       if (type === "all") {
-        this.steps += this.#tell(projection, journals, (change ??= journalChange(report)));
+        this.steps += this.#tell(projection, journals, (change ??= journalChange(report, budget.isInCommand)));
         continue;
       }
       const covered = entry?.type === type ? entry : undefined;
@@ -392,11 +394,11 @@ export class Projections {
 }
 
 /** Takes the edits, because a command can save a collection again. */
-function journalChange({ key, before, entry, kind, event, edited }: Report): JournalChange {
+function journalChange({ key, before, entry, kind, event, edited }: Report, isOfCommand: boolean): JournalChange {
   let edits = kind === "expiry" ? [] : (edited?.scores ?? edited?.index)?.edits?.splice(0);
   for (const field of edited?.expiries?.takeEdited() ?? []) edits?.push({ kind: "key", key: field });
   if (before?.trees === undefined || before.trees.generation !== entry?.trees?.generation) edits = undefined;
-  return { key, before, entry, kind, event, edits };
+  return { key, before, entry, kind, event, edits, isOfCommand };
 }
 
 /** The records of one projection. A key is not empty, and has room for 1,486 bytes. Call `save` after the last write. */

@@ -6,14 +6,14 @@ import { OPERATORS_PANEL } from "@quorate/core";
 import { type Denial, denialReply, type Permissions, rulesPermit } from "../access/permissions.ts";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
-import type { Authority, KeyAccess } from "../base/command.ts";
+import type { Authority, KeyAccess, KnownCommand } from "../base/command.ts";
 import { DeclaredError } from "../base/command-error.ts";
 import { errors } from "../base/errors.ts";
 import { guardErrors } from "../base/guard-errors.ts";
-import type { CommandContext, TableEntry } from "./module.ts";
+import type { KernelContext } from "./kernel-context.ts";
 import type { Via } from "./task.ts";
 
-type Subject = Pick<CommandContext, "authority" | "budget" | "find" | "guard" | "isByzantine" | "user" | "users">;
+type Subject = Pick<KernelContext, "authority" | "budget" | "find" | "guard" | "isByzantine" | "user" | "users">;
 type Words = readonly ByteString[];
 
 const STORED: ReadonlySet<Via> = new Set(["timer", "vote", "module"]);
@@ -21,7 +21,7 @@ const STORED: ReadonlySet<Via> = new Set(["timer", "vote", "module"]);
 /** Throws unless the user or the authority may run the command. In a script, the errors have the words of Redis. */
 export function authorize(
   subject: Subject,
-  command: TableEntry,
+  command: KnownCommand,
   words: Words,
   authority: Authority,
   isInScript: boolean,
@@ -37,7 +37,7 @@ export function authorize(
 /** Without `words`, keys and channels do not count. */
 export function denialOf(
   subject: Subject,
-  command: TableEntry,
+  command: KnownCommand,
   words: Words | undefined,
   authority: Authority,
 ): Denial | undefined {
@@ -47,7 +47,7 @@ export function denialOf(
   return denial === undefined || isGranted(authority, command, words) ? undefined : denial;
 }
 
-export const permitsKey = (subject: Subject, command: TableEntry, key: ByteString, access: KeyAccess): boolean =>
+export const permitsKey = (subject: Subject, command: KnownCommand, key: ByteString, access: KeyAccess): boolean =>
   permissionsOf(subject)?.permitsKey(command, key, access, subject.budget) !== false ||
   isGranted(subject.authority, command, undefined);
 
@@ -71,11 +71,11 @@ export function keyFilterOf(subject: Subject): ((key: ByteString) => boolean) | 
 }
 
 /** Undefined: all. */
-const permissionsOf = ({ user, users }: Subject): Permissions | undefined =>
+export const permissionsOf = ({ user, users }: Pick<Subject, "user" | "users">): Permissions | undefined =>
   user === "" ? undefined : users.permissionsOf(user);
 
 /** The permissions of a panel cover all keys and channels. */
-const isGranted = (authority: Authority, command: TableEntry, words: Words | undefined): boolean =>
+const isGranted = (authority: Authority, command: KnownCommand, words: Words | undefined): boolean =>
   authority.kind === "panel" && rulesPermit(authority.rules, command, words);
 
 /** In a guarded cluster, only key users administer. */

@@ -2,11 +2,11 @@
 // family, and the part of the name before the dot.
 //
 // Administrative commands are only in `admin`, so that permission to read and write does not include them.
-import type { CommandDefinition, CommandFamily } from "./module.ts";
+import type { BuiltInCommand, BuiltInFamily } from "./kernel-context.ts";
 
 export function deriveCategories(
-  { name, flags, categories: stated }: CommandDefinition,
-  family: CommandFamily,
+  { name, flags, categories: stated }: BuiltInCommand,
+  family: BuiltInFamily,
 ): readonly string[] {
   if (stated !== undefined) return stated;
   if (flags.includes("admin")) return ["admin"];

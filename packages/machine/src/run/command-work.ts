@@ -7,11 +7,11 @@ import { USER_AUTHORITY } from "../base/command.ts";
 import { databaseOf, isTenant } from "../base/database-names.ts";
 import type { LoggedCommand } from "../base/logged-command.ts";
 import type { Reply } from "../base/reply.ts";
-import type { CommandContext, TableEntry } from "./module.ts";
+import type { KernelContext, TableEntry } from "./kernel-context.ts";
 import type { Origin } from "./task.ts";
 import type { Work } from "./work.ts";
 
-interface Context extends CommandContext {
+interface Context extends KernelContext {
   runCommand(words: readonly ByteString[], found: TableEntry | undefined): Reply;
 }
 

@@ -8,7 +8,8 @@ import { SUBJECTS } from "../accounts/suspensions.ts";
 import { type ByteString, compareByteStrings } from "../base/byte-string.ts";
 import { sized, Unpacker, varint } from "../base/packing.ts";
 import { NO_MEMBER } from "../cluster/allowances.ts";
-import type { CommandContext, Progress, RegisteredDeadline } from "./module.ts";
+import type { KernelContext, RegisteredDeadline } from "./kernel-context.ts";
+import type { Progress } from "./module.ts";
 import { billOneOf } from "./scheduled-work.ts";
 
 export interface Pass {
@@ -30,7 +31,7 @@ interface Queue {
   last: ByteString | undefined;
 }
 
-export function kindOf({ commands }: CommandContext, { kind }: LaneName): RegisteredDeadline {
+export function kindOf({ commands }: KernelContext, { kind }: LaneName): RegisteredDeadline {
   const found = commands.deadlines.get(kind);
   invariant(
     found !== undefined,
@@ -40,7 +41,7 @@ export function kindOf({ commands }: CommandContext, { kind }: LaneName): Regist
 }
 
 /** The log time from which the payers of a lane have steps. Upkeep does not wait for them. */
-function readyAt(context: CommandContext, lane: Lane): Millis {
+function readyAt(context: KernelContext, lane: Lane): Millis {
   const { allowances, suspensions, tenants } = context;
   const { module, payersOf, runsCommands } = kindOf(context, lane);
   // The release of a removed tenant deletes its deadlines.
@@ -54,7 +55,7 @@ function readyAt(context: CommandContext, lane: Lane): Millis {
 }
 
 /** The log time at which the first deadline can run; `Infinity` if there is none. */
-export function nextDeadline(context: CommandContext): Millis {
+export function nextDeadline(context: KernelContext): Millis {
   let next = Infinity;
   for (const lane of context.deadlines.lanes)
     if (lane.next < next) next = Math.min(next, Math.max(lane.next, readyAt(context, lane)));
@@ -62,7 +63,7 @@ export function nextDeadline(context: CommandContext): Millis {
 }
 
 /** The next commit continues with the rest. Until then, expired keys and leases are already invisible; other deadlines are late. */
-export function* runDueDeadlines(context: CommandContext, pass: Pass): Generator<undefined, void> {
+export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<undefined, void> {
   const { budget, config, deadlines, projections } = context;
   const queues = dueQueues(context);
   if (queues.length === 0) return;
@@ -101,7 +102,7 @@ export function* runDueDeadlines(context: CommandContext, pass: Pass): Generator
   writeTurns(context, steps, late);
 }
 
-function dueQueues(context: CommandContext): Queue[] {
+function dueQueues(context: KernelContext): Queue[] {
   const queues: Queue[] = [];
   for (const lane of context.deadlines.lanes)
     if (lane.next <= context.time)
@@ -126,7 +127,7 @@ function placeOf(queues: readonly Queue[], queue: Queue): number {
 }
 
 function nextKey(
-  { deadlines, time }: CommandContext,
+  { deadlines, time }: KernelContext,
   queue: Queue,
   added: ReadonlySet<ByteString>,
 ): ByteString | undefined {
@@ -138,7 +139,7 @@ function nextKey(
   }
 }
 
-function runDeadline(context: CommandContext, key: ByteString, kind: RegisteredDeadline, itemsMax: number): Progress {
+function runDeadline(context: KernelContext, key: ByteString, kind: RegisteredDeadline, itemsMax: number): Progress {
   const { deadlines, suspensions } = context;
   const deadline: Deadline = deadlineOf(key);
   const { tenant } = deadline;
@@ -164,14 +165,14 @@ function runDeadline(context: CommandContext, key: ByteString, kind: RegisteredD
 }
 
 /** The steps by which lanes are ahead of a late one, by their prefixes. */
-function readTurns({ deadlines }: CommandContext): Map<ByteString, number> {
+function readTurns({ deadlines }: KernelContext): Map<ByteString, number> {
   const steps = new Map<ByteString, number>();
   for (const from = new Unpacker(deadlines.turns); !from.done; ) steps.set(from.sized(), from.varint());
   return steps;
 }
 
 function writeTurns(
-  { deadlines }: CommandContext,
+  { deadlines }: KernelContext,
   steps: ReadonlyMap<ByteString, number>,
   late: readonly Queue[],
 ): void {

@@ -1,4 +1,4 @@
-// The parts of the kernel that modules use. None of them knows a feature, and none writes a record that no owner pays for.
+// The parts of the kernel that the built-in features use. None of them knows a feature, and none writes a record that no owner pays for.
 
 import { LEVEL_MAX } from "@quorate/core";
 import { Guard } from "../access/guard.ts";

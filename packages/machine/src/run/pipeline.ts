@@ -7,13 +7,13 @@ import { DeclaredError, Interruption, OverBudget } from "../base/command-error.t
 import { errors } from "../base/errors.ts";
 import { type ErrorReply, replyBytes } from "../base/reply.ts";
 import { StoreFailure } from "../store/store.ts";
-import type { CommandContext } from "./module.ts";
+import type { KernelContext } from "./kernel-context.ts";
 import type { Outcome } from "./task.ts";
 import type { Execute, Stage, Work } from "./work.ts";
 
 export const POSTPONEMENT: Outcome = { kind: "postponed", reply: POSTPONED };
 
-export interface Executor extends CommandContext {
+export interface Executor extends KernelContext {
   /** No other unit contains the running one. */
   readonly isOutermost: boolean;
   readonly isQuery: boolean;

@@ -6,31 +6,26 @@ import { NO_USER } from "../accounts/usage.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { Unpacker, varint } from "../base/packing.ts";
 import { kindOf } from "./due-deadlines.ts";
-import type { CommandContext, DeadlineKind } from "./module.ts";
+import type { BuiltInDeadline, KernelContext } from "./kernel-context.ts";
 
 /** Records that one step searches for those of a user. */
 const PAGE = { limit: 1024, bytesMax: 1024 * 1024 };
 
 /** `user` is the id of a dropped user. Without it, the tenant was removed. `cursor` is the rest of a search. */
-export function release(
-  context: CommandContext,
-  tenant: number,
-  user: number = NO_USER,
-  cursor: ByteString = "",
-): void {
+export function release(context: KernelContext, tenant: number, user: number = NO_USER, cursor: ByteString = ""): void {
   const id = varint(tenant) + varint(user) + cursor;
   context.deadlines.add({ tenant: 0, owner: NO_USER, kind: releases.name, at: context.time, id });
 }
 
 /** Removes a deadline, and the records that only it would have removed. */
-export function discard(context: CommandContext, deadline: Deadline): void {
+export function discard(context: KernelContext, deadline: Deadline): void {
   const { databases, deadlines, tenants } = context;
   deadlines.remove(deadline);
   databases.visit(deadline.tenant, () => kindOf(context, deadline).discard?.(context, deadline));
   if (!tenants.exists(deadline.tenant)) databases.forget(deadline.tenant);
 }
 
-export const releases: DeadlineKind = {
+export const releases: BuiltInDeadline = {
   name: "users.release",
   run(context, { id }) {
     const { databases, garbage, tenants } = context;
@@ -50,7 +45,7 @@ export const releases: DeadlineKind = {
   },
 };
 
-function firstOf({ deadlines, suspensions }: CommandContext, tenant: number, user?: number): Deadline | undefined {
+function firstOf({ deadlines, suspensions }: KernelContext, tenant: number, user?: number): Deadline | undefined {
   const prefix = deadlinesPrefix(tenant, user);
   const suspended = suspensions.firstSubject(prefix);
   return suspended === undefined ? deadlines.first(prefix) : deadlineOf(suspended);
@@ -60,7 +55,7 @@ function firstOf({ deadlines, suspensions }: CommandContext, tenant: number, use
  * Searches one page of the next kind in which the user still owns records. After the kinds, each step calls the hook of one module.
  * Returns the cursor; undefined at the end.
  */
-function releaseNext(context: CommandContext, user: number, cursor: ByteString): ByteString | undefined {
+function releaseNext(context: KernelContext, user: number, cursor: ByteString): ByteString | undefined {
   const kinds = [...context.commands.records.values()];
   const from = new Unpacker(cursor || varint(0));
   let at = from.varint();

@@ -5,12 +5,12 @@ import { isTenant } from "../base/database-names.ts";
 import { errors } from "../base/errors.ts";
 import type { Reply } from "../base/reply.ts";
 import { useOrder } from "../keys/key-uses.ts";
-import type { CommandContext, CommandDefinition } from "./module.ts";
+import type { BuiltInCommand, KernelContext } from "./kernel-context.ts";
 
-type Context = CommandContext & { readonly isQuery: boolean };
+type Context = KernelContext & { readonly isQuery: boolean };
 type Words = readonly ByteString[];
 
-export function runWithinLimits(context: Context, command: CommandDefinition, words: Words): Reply {
+export function runWithinLimits(context: Context, command: BuiltInCommand, words: Words): Reply {
   const { argumentsMax, keyBytesMax, valueBytesMax } = context.config;
   if (words.length > argumentsMax) throw errors.tooManyWords(argumentsMax);
   let longest = 0;
@@ -36,7 +36,7 @@ export function runWithinLimits(context: Context, command: CommandDefinition, wo
   return reply;
 }
 
-function runWithinQuotas(context: Context, command: CommandDefinition, words: Words): Reply {
+function runWithinQuotas(context: Context, command: BuiltInCommand, words: Words): Reply {
   const { meta, tenants } = context;
   const tenant = tenants.at(meta.database)!;
   // EVAL_RO keeps its script if it comes through the log.
@@ -50,7 +50,7 @@ function runWithinQuotas(context: Context, command: CommandDefinition, words: Wo
 }
 
 /** The keys that a command has not changed since `revision` count as read. Nested commands count their own keys. */
-function countReads(context: Context, command: CommandDefinition, words: Words, revision: number): void {
+function countReads(context: Context, command: BuiltInCommand, words: Words, revision: number): void {
   const { reads } = context;
   if (command.runsScript === true || command.within !== undefined || command.flags.includes("no-touch")) return;
   const { headers, meta } = context;

@@ -11,21 +11,20 @@ import {
   printRejection,
 } from "@quorate/core";
 import type { Guard } from "../access/guard.ts";
-import type { Owners } from "../access/owners.ts";
+import type { Owner, Owners } from "../access/owners.ts";
 import type { StepLimits } from "../access/step-limits.ts";
 import type { Users } from "../access/users.ts";
-import { type Budget, UPKEEP_LIMIT } from "../accounts/budget.ts";
+import { type Budget, type Meter, UPKEEP_LIMIT } from "../accounts/budget.ts";
 import type { Deadlines } from "../accounts/deadlines.ts";
 import type { Meta } from "../accounts/meta.ts";
 import { POSTPONED } from "../accounts/postponed.ts";
-import { moduleOfKind, Records } from "../accounts/records.ts";
+import { moduleOfKind, Records, type RecordsName } from "../accounts/records.ts";
 import { SUBJECTS, type Suspensions } from "../accounts/suspensions.ts";
 import type { Tenants } from "../accounts/tenants.ts";
 import { type ByteString, copyOf } from "../base/byte-string.ts";
 import {
   type Authority,
   arityFits,
-  type KeyAccess,
   type Message,
   NESTING_MAX,
   type ScriptObserver,
@@ -52,20 +51,22 @@ import type { Keyspace } from "../keys/keyspace.ts";
 import type { Projections } from "../keys/projections.ts";
 import type { Savepoints } from "../keys/savepoints.ts";
 import type { Digests } from "../store/digests.ts";
-import { authorize, denialOf, isAdministrator, isVotedUserChange, keyFilterOf, permitsKey } from "./authorize.ts";
+import { ContextAccess } from "./access.ts";
+import { authorize, isVotedUserChange } from "./authorize.ts";
 import { commandWork, loggedWork } from "./command-work.ts";
+import type { Access, Membership, UnpaidWork } from "./host.ts";
 import type {
+  BuiltInCommand,
   BuiltInModule,
-  CommandDefinition,
   CommandTable,
-  RecordKind,
+  KernelContext,
   TableEntry,
-  UnpaidWork,
   Watcher,
-} from "./module.ts";
+} from "./kernel-context.ts";
 import type { KernelParts, OpenParts } from "./parts.ts";
 import { type Executor, failureOf, pipeline } from "./pipeline.ts";
 import { runWithinLimits } from "./run-command.ts";
+import { Scripts } from "./scripts.ts";
 import { commandsWithin } from "./table.ts";
 import type { Outcome, Task, Via } from "./task.ts";
 import type { Execute, Stage, Work } from "./work.ts";
@@ -92,6 +93,7 @@ export interface RunnerOptions {
   /** Empty for the runner of queries. */
   readonly watching?: readonly BuiltInModule[];
   readonly stages: readonly Stage<Runner>[];
+  readonly membershipOf: (context: KernelContext) => Membership;
   readonly skipped?: ReadonlySet<string>;
   readonly observer?: WorkObserver;
 }
@@ -120,6 +122,10 @@ export class Runner implements Executor {
   readonly projections: Projections;
   readonly garbage: Garbage;
   readonly savepoints: Savepoints;
+  readonly meter: Meter;
+  readonly access: Access = new ContextAccess(this);
+  readonly membership: Membership;
+  readonly scripts: Scripts;
   readonly cluster: string;
   readonly level: Level;
   /** See `MachineOptions.skip`. */
@@ -159,14 +165,22 @@ export class Runner implements Executor {
   #isInScript = false;
   #random: Random | undefined;
 
-  constructor({ commands, parts, watching = [], stages, skipped = new Set(), observer = {} }: RunnerOptions) {
+  constructor({
+    commands,
+    parts,
+    watching = [],
+    stages,
+    membershipOf,
+    skipped = new Set(),
+    observer = {},
+  }: RunnerOptions) {
     this.#parts = parts;
     this.cluster = parts.members.cluster.id;
     this.level = parts.levels.sealed.level;
     this.commands = commands;
     this.config = parts.config;
     this.digests = parts.digests;
-    this.budget = parts.budget;
+    this.budget = this.meter = parts.budget;
     this.meta = parts.meta;
     this.deadlines = parts.deadlines;
     this.suspensions = parts.suspensions;
@@ -190,6 +204,8 @@ export class Runner implements Executor {
     this.#observer = observer;
     this.#pipeline = pipeline(stages, this);
     this.#work = this.#outermost = this.#idle = this.#idleWork(0);
+    this.membership = membershipOf(this);
+    this.scripts = new Scripts(this, (words, author) => observer.script?.(words, author));
     for (const module of watching) if (module.watch) this.watchers.set(module.name, module.watch(this));
   }
 
@@ -365,6 +381,10 @@ export class Runner implements Executor {
     return this.#runStored(commandWork(this, located, { ...this.#idle, user, via }, "whole")).reply;
   }
 
+  callAs(owner: Owner, words: readonly ByteString[]): Reply {
+    return this.runAs(this.owners.userOf(owner), "module", words);
+  }
+
   #runStored(work: Work): Outcome {
     const { meta } = this;
     const { revision } = meta;
@@ -395,14 +415,14 @@ export class Runner implements Executor {
     this.#outermost.payer = member;
   }
 
-  records(kind: RecordKind): Records {
+  records(kind: RecordsName): Records {
     const { module, records } = this.#records.get(kind.name) ?? this.#openRecords(kind);
     if (!this.isQuery && this.suspensions.has(SUBJECTS.module(module))) throw errors.moduleSuspended(module);
     this.modulesInUse.add(module);
     return records;
   }
 
-  #openRecords(kind: RecordKind): { readonly module: string; readonly records: Records } {
+  #openRecords(kind: RecordsName): { readonly module: string; readonly records: Records } {
     const [{ deadlines, records }, module] = [this.commands, moduleOfKind(kind)];
     // The release of a dropped user finds only the listed kinds.
     if (kind.hasOwners === true && !records.has(kind.name))
@@ -498,32 +518,6 @@ export class Runner implements Executor {
     }
   }
 
-  permits(command: TableEntry, words?: readonly ByteString[]): boolean {
-    return denialOf(this, command, words, this.authority) === undefined;
-  }
-
-  permitsKey(command: TableEntry, key: ByteString, access: KeyAccess): boolean {
-    return permitsKey(this, command, key, access);
-  }
-
-  get isAdministrator(): boolean {
-    return isAdministrator(this, this.via);
-  }
-
-  get keyFilter(): ((key: ByteString) => boolean) | undefined {
-    return keyFilterOf(this);
-  }
-
-  useScript(source: ByteString, idOf: (source: ByteString) => ByteString): void {
-    const { allowances, budget, isByzantine } = this;
-    budget.useScript(source);
-    if (isByzantine && !this.isQuery) allowances.spendOnScript(this.author, idOf(source), source.length);
-  }
-
-  reportScriptCall(words: readonly ByteString[]): void {
-    this.#observer.script?.(words, this.author);
-  }
-
   publish(message: Message): void {
     // A script can make a long message from a short command. Messages stay in memory until the commit ends.
     this.budget.write(message.channel.length + message.message.length);
@@ -593,5 +587,5 @@ const isNestable = ({ flags, name }: TableEntry, authority: Authority): boolean 
   !flags.includes("no-multi") || isVotedUserChange(name, authority);
 
 /** Such a command has nothing to undo. Other reads may call commands that write. */
-const isPlainRead = (command: CommandDefinition | undefined): boolean =>
+const isPlainRead = (command: BuiltInCommand | undefined): boolean =>
   command?.flags.includes("readonly") === true && command.flags.includes("fast");

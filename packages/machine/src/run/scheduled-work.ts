@@ -4,19 +4,15 @@ import type { MemberNumber, Millis } from "@quorate/core";
 import type { Projection } from "../accounts/meta.ts";
 import { NO_MEMBER } from "../cluster/allowances.ts";
 import { isJournal } from "../keys/projections.ts";
-import type { Attempt, CommandContext, ScheduledWork } from "./module.ts";
+import type { KernelContext } from "./kernel-context.ts";
+import type { Attempt, ScheduledWork } from "./module.ts";
 
 /** Paused work is tried again after this time. A limit rarely changes, but the readers of a journal often make space. */
 const PAUSE_MS = 1000;
 const JOURNAL_PAUSE_MS = 250;
 
 /** Runs one turn, or schedules it for the time at which its payers have steps. Returns its work in steps. */
-export function runTurn(
-  context: CommandContext,
-  projection: Projection,
-  work: ScheduledWork,
-  stepsMax: number,
-): number {
+export function runTurn(context: KernelContext, projection: Projection, work: ScheduledWork, stepsMax: number): number {
   const { projections, time } = context;
   const at = readyAt(context, projection, work);
   const pauseMs = isJournal(projection) ? JOURNAL_PAUSE_MS : PAUSE_MS;
@@ -26,11 +22,7 @@ export function runTurn(
   return work.run({ stepsMax, attempt: (run) => attempt(context, run) });
 }
 
-function readyAt(
-  context: CommandContext,
-  projection: Projection,
-  { addsData, isPaused, payer }: ScheduledWork,
-): Millis {
+function readyAt(context: KernelContext, projection: Projection, { addsData, isPaused, payer }: ScheduledWork): Millis {
   const { allowances, meta, tenants, time } = context;
   if (isPaused === true || (addsData === true && isFull(context))) return Infinity;
   if (payer === undefined) return time;
@@ -43,12 +35,12 @@ function readyAt(
   );
 }
 
-function isFull({ meta, tenants }: CommandContext): boolean {
+function isFull({ keys, meta, tenants }: KernelContext): boolean {
   const quota = tenants.at(meta.database)?.bytes ?? 0;
-  return meta.isFull !== 0 || (quota > 0 && tenants.usageOf(meta.database).bytes > quota);
+  return keys.isFull || (quota > 0 && tenants.usageOf(meta.database).bytes > quota);
 }
 
-function attempt(context: CommandContext, run: () => void): Attempt {
+function attempt(context: KernelContext, run: () => void): Attempt {
   const { budget, meta, stepLimits, tenants } = context;
   const { stepsUsed } = budget;
   const [tenant, usage] = [tenants.at(meta.database), tenants.usageOf(meta.database)];
@@ -68,7 +60,7 @@ function attempt(context: CommandContext, run: () => void): Attempt {
  * Bills the running deadline to the member with the most steps left, if that member has half of the steps that it can save. Its
  * commands get the other half. Returns the log time from which the member has these steps.
  */
-export function billOneOf(context: CommandContext, members: readonly MemberNumber[]): Millis {
+export function billOneOf(context: KernelContext, members: readonly MemberNumber[]): Millis {
   const { allowances, time } = context;
   if (members.length === 0) return time;
   const payer = members.reduce((best, other) => (allowances.spareAt(other) < allowances.spareAt(best) ? other : best));

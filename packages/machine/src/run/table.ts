@@ -4,22 +4,22 @@ import { invariant, type Level } from "@quorate/core";
 import type { Projection } from "../accounts/meta.ts";
 import { type Arguments, NESTING_MAX } from "../base/command.ts";
 import { deriveCategories } from "./categories.ts";
-import {
-  type CommandDefinition,
-  type CommandTable,
-  MODULE_NAME,
-  type Module,
-  type RecordKind,
-  type RegisteredDeadline,
-  type TableEntry,
-} from "./module.ts";
+import type {
+  BuiltInCommand,
+  BuiltInModule,
+  CommandTable,
+  KernelContext,
+  RegisteredDeadline,
+  TableEntry,
+} from "./kernel-context.ts";
+import { MODULE_NAME, type Module, type RecordKind } from "./module.ts";
 
 /** The commands of the services' modules and of the built-in ones, at a feature level. */
-export function tableOf(ofServices: readonly Module[], builtIn: readonly Module[], level: Level): CommandTable {
-  const modules = [...ofServices, ...builtIn];
+export function tableOf(ofServices: readonly Module[], builtIn: readonly BuiltInModule[], level: Level): CommandTable {
+  const modules: readonly BuiltInModule[] = [...ofServices, ...builtIn];
   const table = new Map<string, TableEntry>();
   const deadlines = new Map<string, RegisteredDeadline>();
-  const records = new Map<string, RecordKind>();
+  const records = new Map<string, RecordKind<KernelContext>>();
   for (const [at, module] of modules.entries()) {
     if (!MODULE_NAME.test(module.name))
       throw new TypeError(`a module's name is lower case letters, digits and -: ${module.name}`);
@@ -53,7 +53,7 @@ export function tableOf(ofServices: readonly Module[], builtIn: readonly Module[
 }
 
 const withoutChanges =
-  (command: CommandDefinition): CommandDefinition["run"] =>
+  (command: BuiltInCommand): BuiltInCommand["run"] =>
   (context, args) => {
     const before = context.savepoints.save();
     try {
@@ -67,7 +67,7 @@ const withoutChanges =
 function register<Kind extends { readonly name: string }>(
   kinds: Map<string, Kind>,
   what: string,
-  module: Module,
+  module: BuiltInModule,
   kind: Kind,
 ): void {
   if (!kind.name.startsWith(`${module.name}.`))
@@ -76,7 +76,7 @@ function register<Kind extends { readonly name: string }>(
   kinds.set(kind.name, kind);
 }
 
-export function moduleOfProjection({ modules }: CommandTable, { module: name }: Projection): Module {
+export function moduleOfProjection({ modules }: CommandTable, { module: name }: Projection): BuiltInModule {
   const module = modules.find((each) => each.name === name);
   invariant(module !== undefined, () => `the state has a projection of the module ${name}; start the replica with it`);
   return module;
@@ -101,7 +101,7 @@ export interface InnerCommand {
  */
 export function commandsWithin(
   commands: CommandTable,
-  outermost: CommandDefinition,
+  outermost: BuiltInCommand,
   outermostArgs: Arguments,
 ): readonly InnerCommand[] {
   const found: InnerCommand[] = [];
@@ -123,12 +123,12 @@ export function commandsWithin(
 }
 
 /** Whether the command, or a command inside it, can increase the size of the state. */
-export function mayGrow(commands: CommandTable, command: CommandDefinition, args: Arguments): boolean {
+export function mayGrow(commands: CommandTable, command: BuiltInCommand, args: Arguments): boolean {
   if (command.flags.includes("grows")) return command.onlyRemoves?.(args) !== true;
   return commandsWithin(commands, command, args).some((inner) => inner.command?.flags.includes("grows"));
 }
 
 /** Whether it can do so through a journal. */
-export function mayGrowJournals(commands: CommandTable, command: CommandDefinition, args: Arguments): boolean {
+export function mayGrowJournals(commands: CommandTable, command: BuiltInCommand, args: Arguments): boolean {
   return [{ command }, ...commandsWithin(commands, command, args)].some((each) => each.command?.growsJournals);
 }

@@ -8,7 +8,7 @@ import type { ErrorReply, Reply } from "../base/reply.ts";
 /** The way by which work has come. */
 export type Via = "client" | "script" | "timer" | "vote" | "module" | "server" | "cluster";
 
-/** For whom, and when, a unit of work runs. `CommandContext` describes the fields that it also has. */
+/** For whom, and when, a unit of work runs. `KernelContext` describes the fields that it also has. */
 export interface Origin {
   readonly user: string;
   readonly authority: Authority;

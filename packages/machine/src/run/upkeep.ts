@@ -8,7 +8,7 @@ import { tenantOf } from "../base/database-names.ts";
 import { Random } from "../base/random.ts";
 import { applyReads, Eviction } from "../keys/eviction.ts";
 import { isDue, isJournal } from "../keys/projections.ts";
-import type { CommandContext, Module } from "./module.ts";
+import type { BuiltInModule, KernelContext } from "./kernel-context.ts";
 import { runTurn } from "./scheduled-work.ts";
 import { JOURNAL } from "./stages/tenant.ts";
 import { moduleOfProjection } from "./table.ts";
@@ -23,7 +23,7 @@ const NOTES_PER_STEP = 1024;
 const NOTES = "notes";
 
 /** Returns false if the work is suspended, now or since an earlier commit. */
-function run(context: CommandContext, subject: ByteString, task: Task): boolean {
+function run(context: KernelContext, subject: ByteString, task: Task): boolean {
   const { suspensions } = context;
   if (suspensions.has(subject)) return false;
   const outcome = context.runTask(task);
@@ -35,7 +35,7 @@ function run(context: CommandContext, subject: ByteString, task: Task): boolean 
 
 export type Hook = "begin" | "endCommit";
 
-export const hookTask = (context: CommandContext, module: Module, hook: Hook): Task => ({
+export const hookTask = (context: KernelContext, module: BuiltInModule, hook: Hook): Task => ({
   kind: `${module.name}.${hook}`,
   via: "module",
   database: 0,
@@ -43,28 +43,16 @@ export const hookTask = (context: CommandContext, module: Module, hook: Hook): T
 });
 
 /** A module cannot continue without its hook, so a failure suspends all its writes and deadlines. */
-export function runHook(context: CommandContext, module: Module, hook: Hook): void {
+export function runHook(context: KernelContext, module: BuiltInModule, hook: Hook): void {
   run(context, SUBJECTS.module(module.name), hookTask(context, module, hook));
 }
 
-export type LocatedProjection = Projection & { readonly database: number };
-
-/** All projections that pass the test, with their databases, oldest first. */
-export function projectionsWhere(
-  { databases, meta }: CommandContext,
-  test: (projection: Projection) => boolean,
-): LocatedProjection[] {
-  return [...meta.projections]
-    .flatMap(([keyspace, all]) =>
-      all.filter(test).map((each) => ({ ...each, database: databases.withKeyspace(keyspace)! })),
-    )
-    .sort((one, other) => one.id - other.id);
-}
-
 /** Runs the work that projections have scheduled. The projection that has waited longest comes first. The last turn can exceed `stepsMax`. */
-export function* continueProjections(context: CommandContext, stepsMax: number): Steps {
+export function* continueProjections(context: KernelContext, stepsMax: number): Steps {
   const { commands, projections, time } = context;
-  const due = projectionsWhere(context, (each) => isDue(each, time)).sort((one, other) => one.dueAt - other.dueAt);
+  const due = context.databases
+    .projectionsWhere((each) => isDue(each, time))
+    .sort((one, other) => one.dueAt - other.dueAt);
   const end = projections.steps + stepsMax;
   for (const { database, id, type } of due) {
     const takeDue = (): Projection | undefined => context.databases.visit(database, () => projections.takeDue(id));
@@ -87,10 +75,10 @@ export function* continueProjections(context: CommandContext, stepsMax: number):
 }
 
 /** Hands the notes of the commit to their modules. A journal that was dropped or is suspended loses its notes. */
-export function* deliverNotes(context: CommandContext): Steps {
+export function* deliverNotes(context: KernelContext): Steps {
   const { commands } = context;
   const notesById = context.projections.takeNotes();
-  for (const { database, id } of projectionsWhere(context, (each) => notesById.has(each.id))) {
+  for (const { database, id } of context.databases.projectionsWhere((each) => notesById.has(each.id))) {
     const notes = notesById.get(id)!;
     for (let from = 0; from < notes.length; from += NOTES_PER_STEP) {
       const to = from + NOTES_PER_STEP;
@@ -109,7 +97,7 @@ export function* deliverNotes(context: CommandContext): Steps {
 }
 
 /** Adds the reads of a commit to the uses of their keys. */
-export function* countUses(context: CommandContext): Steps {
+export function* countUses(context: KernelContext): Steps {
   const { reads } = context;
   while (reads.size > 0) {
     const page = reads.takePage();
@@ -119,7 +107,7 @@ export function* countUses(context: CommandContext): Steps {
 }
 
 /** Removes up to `limit` keys, as long as the data exceeds `maxmemory`. `projectionSteps` limit the work for their projections. */
-export function* evict(context: CommandContext, seed: string, limit: number, projectionSteps: number): Steps {
+export function* evict(context: KernelContext, seed: string, limit: number, projectionSteps: number): Steps {
   const eviction = new Eviction(context, new Random(seed), limit, projectionSteps);
   const task = { kind: "eviction", run: () => eviction.removeSome() };
   while (eviction.continues && run(context, SUBJECTS.eviction, task)) yield;
@@ -127,7 +115,7 @@ export function* evict(context: CommandContext, seed: string, limit: number, pro
 }
 
 /** Deletes up to about so many records. */
-export function* reclaim(context: CommandContext, records: number): Steps {
+export function* reclaim(context: KernelContext, records: number): Steps {
   const { budget, garbage } = context;
   const left = garbage.begin(records, budget.writtenBytes);
   if (left === undefined) return;

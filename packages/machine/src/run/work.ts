@@ -3,7 +3,7 @@
 import type { ByteString } from "../base/byte-string.ts";
 import type { LoggedCommand } from "../base/logged-command.ts";
 import type { ErrorReply, Reply } from "../base/reply.ts";
-import type { TableEntry } from "./module.ts";
+import type { TableEntry } from "./kernel-context.ts";
 import type { Outcome, Terms } from "./task.ts";
 
 export interface Work extends Terms {

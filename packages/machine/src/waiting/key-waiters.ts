@@ -17,7 +17,7 @@ import { keysOf } from "../base/command.ts";
 import { CommandError } from "../base/command-error.ts";
 import { databaseOf, isReserved, keyOfName, locatedWords, nameOfKey, tenantPrefix } from "../base/database-names.ts";
 import { errorReply, NULL_ARRAY, type Reply } from "../base/reply.ts";
-import type { CommandDefinition } from "../run/module.ts";
+import type { BuiltInCommand } from "../run/kernel-context.ts";
 import type { ChangeReader } from "./change-reader.ts";
 import type { ObservedState } from "./observed-state.ts";
 
@@ -30,7 +30,7 @@ const SEARCHED_BYTES_MAX = 256;
 const STREAM_LOST = errorReply("UNBLOCKED the stream key no longer exists");
 
 export interface WaitingCommand {
-  readonly command: CommandDefinition;
+  readonly command: BuiltInCommand;
   /** With the name of the command. */
   readonly words: readonly ByteString[];
   readonly database: number;
@@ -50,7 +50,7 @@ export interface WaitingCommand {
 }
 
 /** How long a command waits for a key; 0: without limit, undefined: it does not wait, or its arguments are invalid. */
-export function waitingTime({ blocks }: CommandDefinition, words: readonly ByteString[]): Millis | undefined {
+export function waitingTime({ blocks }: BuiltInCommand, words: readonly ByteString[]): Millis | undefined {
   try {
     return blocks?.(words.slice(1));
   } catch (error) {
@@ -314,7 +314,7 @@ export class KeyWaiters {
    * Call it after a write of a client was submitted. For each key that the write may fill, the command that has slept longest
    * follows the write. Any word may be such a key, because scripts and transactions name keys in many places.
    */
-  popAfter(command: CommandDefinition, words: readonly Uint8Array[], database: number): void {
+  popAfter(command: BuiltInCommand, words: readonly Uint8Array[], database: number): void {
     if (this.#byKey.size === 0 || !(command.flags.includes("grows") || command.within !== undefined)) return;
     const named = new Set<Set<KeyWaiter> | undefined>();
     for (const word of words.slice(1, SEARCHED_WORDS_MAX))

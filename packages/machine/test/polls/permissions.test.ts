@@ -3,8 +3,8 @@ import { moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { NO_KEYS } from "../../src/base/command.ts";
 import { integer, OK } from "../../src/base/reply.ts";
-import { isApprovedBy } from "../../src/features/votes/authority.ts";
 import { foundOperators } from "../../src/features/votes/operators.ts";
+import type { KernelContext } from "../../src/run/kernel-context.ts";
 import type { CommandDefinition } from "../../src/run/module.ts";
 import { Key, type VoteDriver, withUsers } from "./fixtures.ts";
 
@@ -201,7 +201,7 @@ describe("a panel of the cluster", () => {
     const approvals: boolean[] = [];
     const found: CommandDefinition["run"] = (context) => {
       foundOperators(
-        context,
+        context as KernelContext,
         keys.map(({ voter }) => voter.slice("key:".length)),
         "all",
       );
@@ -209,7 +209,12 @@ describe("a panel of the cluster", () => {
     };
     const commands: CommandDefinition[] = [
       { ...base, name: "FOUND", run: found },
-      { ...base, name: "PROBE", categories: ["admin"], run: (it) => integer(approvals.push(isApprovedBy(it, NAME))) },
+      {
+        ...base,
+        name: "PROBE",
+        categories: ["admin"],
+        run: (it) => integer(approvals.push(it.access.isApprovedBy(NAME))),
+      },
     ];
     const driver = withUsers({ modules: [moduleOf({ name: "probe", title: "", commands })] });
     driver.cli("FOUND");

@@ -140,8 +140,8 @@ it("a replica stays ready during a long command, also while slower members still
             summary: "Blocks the event loop.",
             syntax: "SLOW",
             examples: [],
-            run({ budget }) {
-              budget.step(200_000);
+            run({ meter }) {
+              meter.step(200_000);
               // The three replicas share the event loop, so together they block it for longer than a stall.
               blockedMs += LONGER_MS / 3;
               return OK;

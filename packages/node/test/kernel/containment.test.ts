@@ -1,6 +1,7 @@
 // Work that throws at any call of its meter stops no replica, and changes nothing for another tenant.
 
-import { Budget, commandTable } from "@quorate/machine";
+import { commandTable } from "@quorate/machine";
+import { Budget } from "@quorate/machine/internals";
 import { SEED, scaled } from "@quorate/test-kit";
 import { afterEach, expect, it } from "vitest";
 import { EXAMPLES, type Example, FAMILIES, userOf } from "./examples.ts";

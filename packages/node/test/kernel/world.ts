@@ -1,6 +1,5 @@
 // A machine with all services, for the checks of the kernel. Each module gets all checks from its examples.
 import {
-  Budget,
   type CommandDefinition,
   type MachineConfig,
   MemoryStore,
@@ -11,6 +10,7 @@ import {
   type Reply,
   type Store,
 } from "@quorate/machine";
+import { Budget } from "@quorate/machine/internals";
 import { clusterOf, Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
 import { presenceModule } from "../../../../examples/presence/presence.ts";
 import { moduleFor } from "../../../../services/ledger/test/module/driver.ts";
@@ -44,7 +44,7 @@ const armToken: CommandDefinition = {
   arity: 3,
   examples: [{ run: "ARM.TOKEN root hash", reply: "OK" }],
   run(context, [name, hash]) {
-    const [records, user] = [context.records({ name: "etcd.tokens", hasOwners: true }), context.users.read(name!)];
+    const [records, user] = [context.records({ name: "etcd.tokens", hasOwners: true }), context.access.readUser(name!)];
     if (user === undefined || hash!.length > 64) return OK;
     records.put(hash!, "token", user.id, user.tenant);
     records.setDeadline("etcd.token", hash!, context.time + DUE_MS, user.id);

@@ -4,12 +4,12 @@
 // - `GET` has the option `LENGTH`.
 // - The command `GREET` exists.
 import { LEVEL_MAX } from "@quorate/core";
-import { bulk, type CommandDefinition, type CommandFamily, commandTable, integer, simple } from "@quorate/machine";
+import { bulk, type CommandDefinition, type CommandFamily, integer, simple } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 
 const VERSION = "\x02";
-const before = commandTable([redisModule]);
-const [set, get, ping] = [before.get("set")!, before.get("get")!, before.get("ping")!];
+const before = new Map(redisModule.families.flatMap(({ commands }) => commands.map((each) => [each.name, each])));
+const [set, get, ping] = [before.get("SET")!, before.get("GET")!, before.get("PING")!];
 
 const commands: readonly CommandDefinition[] = [
   {

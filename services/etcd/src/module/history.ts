@@ -51,7 +51,7 @@ interface EventsRequest {
 
 /** The position after the page, and its events. */
 function pageOf(store: Store, { first, form, last, range, skipped }: EventsRequest): [number, number, Reply[]] {
-  const { budget } = store.context;
+  const { meter } = store.context;
   const events: Reply[] = [];
   let [scanned, bytes] = [0, 0];
   if (last < first) return [first, skipped, events];
@@ -63,7 +63,7 @@ function pageOf(store: Store, { first, form, last, range, skipped }: EventsReque
     const event = form === "KEYSONLY" ? [bulk(change.key), integer(change.revision)] : eventOf(store, change, form);
     events.push(array(event));
     bytes += event.reduce((sum, item) => sum + sizeOf(item), 0);
-    budget.step(event.length);
+    meter.step(event.length);
   }
   return [last + 1, 0, events];
 }

@@ -46,7 +46,7 @@ const STEPS = {
       if (!fits || store.find(key) !== undefined) throw errors.importOrder();
       store.write({ ...fields, position: positionOf(modRevision, 0), valueBytes: value.length }, value);
       store.state.keyCount++;
-      store.context.log.report("etcd.put", key);
+      store.context.access.audit("etcd.put", key);
       attach(leases, key, NO_LEASE, lease);
     }
   },

@@ -41,7 +41,7 @@ export const keyValue = ({ createRevision, key, lease, modRevision, version }: V
 /** `command` is the name of the running command, for the rules of its user. */
 export function runRequest(context: CommandContext, command: string, request: Request): Reply {
   if (request.kind === "TXN")
-    for (const branch of [request.success, request.failure]) checkDistinctWrites(branch, context.budget);
+    for (const branch of [request.success, request.failure]) checkDistinctWrites(branch, context.meter);
   const isWrite = context.find(command)!.flags.includes("write");
   return new Execution((isWrite ? openForWrites : openForReads)(context), new Permits(context, command)).run(request);
 }
@@ -119,7 +119,7 @@ class Execution {
     if (target === "KEY") return found.key;
     if (target !== "VALUE")
       return target === "VERSION" ? found.version : target === "CREATE" ? found.createRevision : found.modRevision;
-    this.#store.context.budget.readBytes(found.valueBytes);
+    this.#store.context.meter.readBytes(found.valueBytes);
     return this.#store.valueOf(found);
   }
 
@@ -185,24 +185,24 @@ class Execution {
 
   /** Counts all keys, and keeps those that the reply may need. `next` is the first key after a slice. */
   #collect(request: RangeRequest, revision: number): { count: number; found: Version[]; next?: ByteString } {
-    const { budget } = this.#store.context;
+    const { meter } = this.#store.context;
     const { bounds, isCountOnly, isKeysOnly, isSlice, limit, range } = request;
     const wanted = isCountOnly ? 0 : limit > 0 && !needsAllKeys(request) ? limit + 1 : Infinity;
     const found: Version[] = [];
-    let [count, work, bytes] = [0, 0, budget.recordBytes];
+    let [count, work, bytes] = [0, 0, meter.readBytesLeft];
     for (const each of this.#store.scan(range, revision)) {
-      if (isSlice && (work >= SLICE_WORK || budget.recordBytes - bytes >= SLICE_BYTES))
+      if (isSlice && (work >= SLICE_WORK || bytes - meter.readBytesLeft >= SLICE_BYTES))
         return { count, found, next: each.key };
       work++;
       if (each.version === 0) continue;
       count++;
       if (found.length >= wanted || !isWithin(each, bounds)) continue;
-      budget.step(COLLECTED_STEPS);
-      budget.load(each, VERSION_BYTES + each.key.length);
+      meter.step(COLLECTED_STEPS);
+      meter.load(each, VERSION_BYTES + each.key.length);
       found.push(each);
       work += RETURNED_WORK - 1;
       // The reply reads the value later.
-      bytes -= each.key.length + (isKeysOnly ? 0 : each.valueBytes);
+      bytes += each.key.length + (isKeysOnly ? 0 : each.valueBytes);
     }
     return { count, found };
   }
@@ -213,7 +213,7 @@ class Execution {
     const sign = order === "DESCEND" ? -1 : 1;
     const rounds = 32 - Math.clz32(found.length);
     const withFields = found.map((each) => {
-      this.#store.context.budget.readBytes(rounds * (32 + (target === "VALUE" ? each.valueBytes : 0)));
+      this.#store.context.meter.readBytes(rounds * (32 + (target === "VALUE" ? each.valueBytes : 0)));
       return [each, this.#fieldOf(each, target)] as const;
     });
     return withFields

@@ -241,7 +241,7 @@ export const leaseCommands: readonly CommandDefinition[] = [
     run(context) {
       const store = openForReads(context);
       const ids = Array.from(new Leases(store).ids(), (id) => {
-        context.budget.step(COLLECTED_STEPS);
+        context.meter.step(COLLECTED_STEPS);
         return bulk(id);
       });
       return withRevision(store, array(ids));

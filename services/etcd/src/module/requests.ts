@@ -1,6 +1,6 @@
 // The requests of etcd's KV service, and the checks that do not depend on the state. The checks have etcd's order, because the first
 // one that fails determines the error.
-import { type Budget, type ByteString, int64, syntaxError } from "@quorate/machine";
+import { type ByteString, int64, type Meter, syntaxError } from "@quorate/machine";
 import { errors } from "./errors.ts";
 import { contains, type KeyRange } from "./key-range.ts";
 import { NO_LEASE } from "./store.ts";
@@ -161,22 +161,22 @@ interface Writes {
 }
 
 /** Throws if the operations can put a key twice, or put and delete it. As in etcd, a deletion without an end does not count. */
-export function checkDistinctWrites(operations: readonly Request[], budget: Budget): Writes {
+export function checkDistinctWrites(operations: readonly Request[], meter: Meter): Writes {
   const puts = new Set<ByteString>();
   const deletions = operations.flatMap((each) =>
     each.kind === "DELETE" && each.range.to !== undefined ? each.range : [],
   );
   const addPut = (key: ByteString): void => {
-    budget.readBytes((1 + deletions.length) * (16 + key.length));
+    meter.readBytes((1 + deletions.length) * (16 + key.length));
     if (puts.has(key) || deletions.some((range) => contains(range, key))) throw errors.duplicateKey();
     puts.add(key);
   };
   for (const operation of operations) {
     if (operation.kind !== "TXN") continue;
-    const branches = [operation.success, operation.failure].map((branch) => checkDistinctWrites(branch, budget));
+    const branches = [operation.success, operation.failure].map((branch) => checkDistinctWrites(branch, meter));
     for (const key of new Set(branches.flatMap((branch) => [...branch.puts]))) addPut(key);
     for (const range of branches.flatMap((branch) => branch.deletions)) {
-      budget.step();
+      meter.step();
       deletions.push(range);
     }
   }

@@ -61,11 +61,11 @@ export class Permits {
     if (context.user === "") return true;
     const command = context.find(this.#command)!;
     const byRules = isOneKey(range)
-      ? context.permitsKey(command, range.from, access)
-      : context.permitsKey(command, prefixOf(range), access === "read" ? "prefix" : "prefix-both");
+      ? context.access.permitsKey(command, range.from, access)
+      : context.access.permitsKey(command, prefixOf(range), access === "read" ? "prefix" : "prefix-both");
     if (byRules) return true;
     const ranges = (this.#ofRoles ??= this.#readRoles())[access];
-    context.budget.readBytes(ranges.length * (16 + range.from.length));
+    context.meter.readBytes(ranges.length * (16 + range.from.length));
     return isCovered(range, ranges);
   }
 
@@ -75,7 +75,7 @@ export class Permits {
 
   #readRoles(): Readonly<Record<"read" | "write", readonly KeyRange[]>> {
     const context = this.#context;
-    const permissions = rolesOf(context, context.owners.idOf(context.user))
+    const permissions = rolesOf(context, context.access.owner.id)
       .flatMap((role) => permissionsOf(context, role))
       .sort(byKey);
     const without = (other: Permission["type"]): KeyRange[] =>
@@ -103,7 +103,7 @@ function permissionsOf(context: CommandContext, role: ByteString): Permission[] 
   const permissions: Permission[] = [];
   for (const from = new Unpacker(record); !from.done; )
     permissions.push({ type: PERMISSION_TYPES[from.varint()]!, key: from.sized(), end: from.sized() });
-  context.budget.step(2 * permissions.length);
+  context.meter.step(2 * permissions.length);
   return permissions;
 }
 
@@ -114,8 +114,8 @@ function setPermissions(context: CommandContext, role: ByteString, permissions: 
   return OK;
 }
 
-function idOf({ users }: CommandContext, name: ByteString): number {
-  const id = users.read(name)?.id;
+function idOf({ access }: CommandContext, name: ByteString): number {
+  const id = access.readUser(name)?.id;
   if (id === undefined) throw errors.userNotFound();
   return id;
 }
@@ -230,12 +230,12 @@ export const roleCommands: readonly CommandDefinition[] = [
       { run: "ETCD.ROLES USER web", reply: '1) "app"' },
     ],
     run(context, args) {
-      const { isAdministrator, owners, user } = context;
+      const { access, user } = context;
       const words = new Words(args);
       const [subject, name] = words.isDone ? ["ALL", ""] : [words.oneOf(["USER", "ROLE"]), words.text()];
       words.end();
-      const isOwn = subject === "USER" ? name === user : rolesOf(context, owners.idOf(user)).includes(name);
-      if (!isAdministrator && !isOwn) throw errors.denied();
+      const isOwn = subject === "USER" ? name === user : rolesOf(context, access.owner.id).includes(name);
+      if (!access.isAdministrator && !isOwn) throw errors.denied();
       if (subject === "USER") return array(rolesOf(context, idOf(context, name)).map(bulk));
       if (subject === "ROLE")
         return array(permissionsOf(context, name).map(({ end, key, type }) => array([type, key, end].map(bulk))));

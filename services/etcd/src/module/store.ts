@@ -16,8 +16,8 @@ import {
   type ByteString,
   type CommandContext,
   type Entry,
+  type HostRecords,
   type RecordKind,
-  type Records,
   readU48,
   sized,
   Unpacker,
@@ -95,8 +95,8 @@ interface State {
 export class Store {
   readonly context: CommandContext;
   readonly state: State;
-  readonly records: Records;
-  readonly #history: Records;
+  readonly records: HostRecords;
+  readonly #history: HostRecords;
   /** The state is from a backup, and no write has stored its new revision yet. */
   readonly #isRestored: boolean;
   /** The number of changes in the revision that this command has begun. */
@@ -238,7 +238,7 @@ export class Store {
       if (replaced !== "") this.#history.delete(this.#versionsOf(key) + replaced);
       if (isDeletion && this.#head(key)?.position === position) this.records.delete(`${this.prefix}k${key}`);
       else if (isDeletion) this.#history.delete(this.#versionsOf(key) + position);
-      this.context.budget.readBytes(replacedBytes);
+      this.context.meter.readBytes(replacedBytes);
       items += 1 + Math.floor(replacedBytes / BYTES_PER_ITEM);
     }
     state.oldest = state.floor;
@@ -264,7 +264,7 @@ export class Store {
     const position = positionOf(this.state.revision, this.#changes++);
     const record = varint(Number(isDeletion)) + sized(before?.position ?? "") + varint(before?.valueBytes ?? 0) + key;
     this.#history.put(`${this.prefix}e${position}`, record);
-    this.context.log.report(isDeletion ? "etcd.delete" : "etcd.put", key);
+    this.context.access.audit(isDeletion ? "etcd.delete" : "etcd.put", key);
     return position;
   }
 
@@ -303,7 +303,7 @@ export function openForWrites(context: CommandContext): Store {
 }
 
 /** The records of a range behind a prefix, without that prefix. The caller may change those that it has got. */
-export function* entriesOf(records: Records, prefix: ByteString, range: KeyRange): Generator<Entry> {
+export function* entriesOf(records: HostRecords, prefix: ByteString, range: KeyRange): Generator<Entry> {
   const to = range.to === undefined ? afterPrefix(prefix) : prefix + range.to;
   // Most ranges are short, and each record of a page costs steps.
   for (let [from, limit] = [prefix + range.from, 16]; ; limit = Math.min(PAGE, 4 * limit)) {

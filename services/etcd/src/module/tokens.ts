@@ -12,6 +12,7 @@ import {
   NULL,
   OK,
   type RecordKind,
+  SHA1_BYTES_PER_STEP,
   sha1,
   sized,
   Unpacker,
@@ -36,8 +37,8 @@ const secretsOf = ({ nopass, passwords, tokens }: User): string => [String(nopas
 /** It changes with the secrets. The hashes of passwords have a salt, so only servers and administrators know it. */
 export const markOf = (user: User): ByteString => sha1(secretsOf(user));
 
-function hasMark({ budget }: CommandContext, user: User, mark: ByteString): boolean {
-  budget.hash(secretsOf(user).length);
+function hasMark({ meter }: CommandContext, user: User, mark: ByteString): boolean {
+  meter.readBytes(secretsOf(user).length, SHA1_BYTES_PER_STEP);
   // Any client could compute the mark of a user that signs in only with a certificate.
   return (user.nopass || user.passwords.length + user.tokens.length > 0) && markOf(user) === mark;
 }
@@ -70,7 +71,7 @@ export const tokenCommands: readonly CommandDefinition[] = [
     ],
     run(context, args) {
       const words = new Words(args);
-      const [hash, mark, user] = [words.text(), words.text(), context.users.read(context.user)];
+      const [hash, mark, user] = [words.text(), words.text(), context.access.readUser(context.user)];
       if (user === undefined || hash.length !== 64 || !/^[0-9a-f]+$/.test(hash)) throw errors.invalidToken();
       if (!hasMark(context, user, mark)) throw errors.usersChanged();
       const [records, before, endsAt] = [context.records(TOKENS), readToken(context, hash), context.start + TOKEN_MS];
@@ -92,9 +93,9 @@ export const tokenCommands: readonly CommandDefinition[] = [
     examples: [{ run: `ETCD.TOKEN ${HASH}`, reply: "(nil)" }],
     run(context, [hash]) {
       const token = readToken(context, hash!);
-      const user = token && context.users.read(token.name);
+      const user = token && context.access.readUser(token.name);
       if (token === undefined || user?.id !== token.owner || !hasMark(context, user, token.mark)) return NULL;
-      return array([bulk(user.name), integer(token.endsAt), integer(context.users.revision), bulk(token.mark)]);
+      return array([bulk(user.name), integer(token.endsAt), integer(context.access.usersRevision), bulk(token.mark)]);
     },
   },
 ];

@@ -22,9 +22,9 @@ export function readCursor(cursor: string): Resume {
 }
 
 /** Returns a function that tells whether the running query has since used these steps, or half of the bytes that it may read. */
-export function watchWork({ context: { budget } }: Ledger, steps: number): () => boolean {
-  const [stepsAtStart, bytesAtStart] = [budget.steps, budget.readBytesLeft];
-  return () => stepsAtStart - budget.steps > steps || budget.readBytesLeft < bytesAtStart / 2;
+export function watchWork({ context: { meter } }: Ledger, steps: number): () => boolean {
+  const [stepsAtStart, bytesAtStart] = [meter.stepsLeft, meter.readBytesLeft];
+  return () => stepsAtStart - meter.stepsLeft > steps || meter.readBytesLeft < bytesAtStart / 2;
 }
 
 export class BlockList {

@@ -98,7 +98,7 @@ export function follow(ledger: Ledger, args: Arguments): Reply {
   const { context } = ledger;
   const { all, key, old, others, stream, topic } = find(ledger, args);
   context.check(appendTo(stream));
-  const owner = context.owners.of(context.user);
+  const owner = context.access.owner;
   write(ledger, key, all, [...others, { topic, stream, length, owner, sequence: old?.sequence ?? 0 }]);
   keepLimit(ledger, [[key, read(ledger, key)]], PER_ADDRESS_MAX);
   if (countOf(ledger) > FOLLOWS_MAX / SHARES) keepLimit(ledger, readAll(ledger), FOLLOWS_MAX);
@@ -107,16 +107,14 @@ export function follow(ledger: Ledger, args: Arguments): Reply {
 
 /** A follow can lose its user without `USER.DROP`, when the cluster gets users or is guarded. It stays until its room is needed. */
 function keepLimit(ledger: Ledger, records: ReturnType<typeof readAll>, limit: number): void {
-  const { isAdministrator, user } = ledger.context;
-  const { owners } = ledger.context;
+  const { access } = ledger.context;
+  const { id, name } = access.owner;
+  const isOwn = ({ owner }: Follow): boolean => owner.id === id && owner.name === name;
   const all = records.flatMap(([, follows]) => follows);
-  if (!isAdministrator && all.filter(({ owner }) => owners.is(owner, user)).length > limit / SHARES)
+  if (!access.isAdministrator && all.filter(isOwn).length > limit / SHARES)
     throw errors.tooManyOwnFollows(FOLLOWS_MAX / SHARES, PER_ADDRESS_MAX / SHARES);
   if (all.length <= limit) return;
-  const hasUser = ({ owner }: Follow): boolean => {
-    const name = owners.userOf(owner);
-    return name === "" || ledger.context.users.idOf(name) !== undefined;
-  };
+  const hasUser = ({ owner }: Follow): boolean => access.exists(owner);
   if (all.every(hasUser)) throw errors.tooManyFollows(FOLLOWS_MAX, PER_ADDRESS_MAX);
   for (const [key, follows] of records)
     if (!follows.every(hasUser)) write(ledger, key, follows, follows.filter(hasUser));
@@ -125,14 +123,9 @@ function keepLimit(ledger: Ledger, records: ReturnType<typeof readAll>, limit: n
 const appendTo = (stream: ByteString): Arguments => ["XADD", stream, "*", "field", "value"];
 
 /** The hook has all permissions. So it checks those of the owner, by the rules for timers. */
-function isPermitted(
-  { commands, owners, users }: CommandContext,
-  { owner, stream }: Follow,
-  unpaid: UnpaidWork,
-): boolean {
-  const user = owners.userOf(owner);
-  const permissions = user === "" ? undefined : users.permissionsOf(user);
-  return permissions?.denialOf(commands.get("xadd")!, appendTo(stream), unpaid) === undefined;
+function isPermitted(context: CommandContext, { owner, stream }: Follow, unpaid: UnpaidWork): boolean {
+  const permissions = context.access.permissionsOf(owner);
+  return permissions?.denialOf(context.find("xadd")!, appendTo(stream), unpaid) === undefined;
 }
 
 export function unfollow(ledger: Ledger, args: Arguments): Reply {
@@ -152,7 +145,7 @@ export function dropFollows(ledger: Ledger, user: number): void {
 }
 
 export function listFollows(ledger: Ledger): Reply {
-  const { keyFilter } = ledger.context;
+  const { keyFilter } = ledger.context.access;
   return array(
     readAll(ledger).flatMap(([key, follows]) =>
       follows

@@ -1,6 +1,6 @@
 // What the parts of the ledger share, and the keys of its records.
 import type { Address, RecoverKey } from "@quorate/evm";
-import { type ByteString, type CommandContext, type Records, sized, u48 } from "@quorate/machine";
+import { type ByteString, type CommandContext, type HostRecords, sized, u48 } from "@quorate/machine";
 import type { CodeCache } from "./code-cache.ts";
 import { hexOf, packHex, packNumber } from "./encoding.ts";
 import type { LedgerSettings } from "./settings.ts";
@@ -23,10 +23,10 @@ export interface Definition {
 /** The ledger during one command or hook. */
 export class Ledger {
   readonly context: CommandContext;
-  readonly records: Records;
+  readonly records: HostRecords;
   readonly definition: Definition;
 
-  constructor(context: CommandContext, records: Records, definition: Definition) {
+  constructor(context: CommandContext, records: HostRecords, definition: Definition) {
     this.context = context;
     this.records = records;
     this.definition = definition;
@@ -45,7 +45,7 @@ export class Ledger {
 
   /** Charges the command for steps, and for hashing or printing so many bytes. */
   charge(steps: number, bytes = 0): void {
-    this.context.budget.step(steps + Math.ceil(bytes / BYTES_PER_STEP));
+    this.context.meter.step(steps + Math.ceil(bytes / BYTES_PER_STEP));
   }
 }
 

@@ -66,7 +66,7 @@ export function park(ledger: Ledger, key: ByteString, hash: ByteString, raw: Byt
 
 const senderOf = ({ context }: Ledger): Sender => ({
   author: context.author,
-  owner: context.owners.of(context.user),
+  owner: context.access.owner,
 });
 const packSender = ({ author, owner }: Sender): ByteString => varint(author + 1) + packOwner(owner);
 const isSame = (one: Sender, other: Sender): boolean => packOwner(one.owner) === packOwner(other.owner);
@@ -163,7 +163,6 @@ export function payersOfParked(ledger: Ledger, { id, owner }: Deadline): readonl
 /** Runs the next parked transaction of a sender, as its user. If that fails, the next user that has sent it gets a turn. */
 export function runParked(ledger: Ledger, { id, owner }: Deadline): { readonly hasMore: boolean } | undefined {
   const { context, records } = ledger;
-  const { owners } = context;
   const sender = hexOf(id);
   const nonce = new Accounts(ledger).nonce(sender);
   const key = parkedKey(sender, nonce);
@@ -175,7 +174,7 @@ export function runParked(ledger: Ledger, { id, owner }: Deadline): { readonly h
   }
   const repeaters = repeatersOf(ledger, key);
   unpark(ledger, key);
-  if (context.runAs(owners.userOf(parked.owner), "module", ["ETH.SEND", parked.raw]).kind === "error") {
+  if (context.callAs(parked.owner, ["ETH.SEND", parked.raw]).kind === "error") {
     passOn(ledger, key, parked, repeaters);
     return undefined;
   }

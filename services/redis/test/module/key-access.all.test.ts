@@ -1,5 +1,6 @@
 // Rules see only the keys that a command names. So it must use no other key.
-import { type Keyspace, keysOf, OPEN_USER, Permissions, type TableEntry } from "@quorate/machine";
+import { keysOf, OPEN_USER, Permissions, type TableEntry } from "@quorate/machine";
+import type { Keyspace } from "@quorate/machine/internals";
 import { Driver, FEW_STEPS, moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { examplesOf, optionsOf } from "./hostile-commands.ts";

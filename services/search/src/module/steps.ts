@@ -1,6 +1,6 @@
 // The steps of a command also limit its memory. So code counts steps before it allocates, and keeps about 50 bytes for a step at most.
 
-/** Counts work. `Budget` of the kernel is one, and throws at the limit. */
+/** Counts work. `Meter` of the kernel is one, and throws at the limit. */
 export interface Steps {
   step(count?: number): void;
 }

@@ -1,7 +1,7 @@
 // Finds what the audit log records of a refused command.
 import type { ByteString } from "../../base/byte-string.ts";
 import { type Arguments, keysOf, NESTING_MAX } from "../../base/command.ts";
-import type { CommandDefinition, CommandTable } from "../../run/module.ts";
+import type { BuiltInCommand, CommandTable } from "../../run/kernel-context.ts";
 import { isAdministration } from "./audited-commands.ts";
 
 /** Of one user at one member, in a minute. */
@@ -43,6 +43,6 @@ export function attemptIn(
 }
 
 /** Any later word of a wrong command can be a secret. So can the first one, unless it has the form of a name. */
-export function attemptOf({ name }: Pick<CommandDefinition, "name">, [, first = ""]: Arguments): Attempt {
+export function attemptOf({ name }: Pick<BuiltInCommand, "name">, [, first = ""]: Arguments): Attempt {
   return [name, /^[\w.@-]{1,31}$/.test(first) ? first : undefined];
 }

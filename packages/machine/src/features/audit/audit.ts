@@ -12,7 +12,7 @@ import { VERBATIM } from "../../base/error-words.ts";
 import { sized, Unpacker, varint } from "../../base/packing.ts";
 import type { ErrorReply } from "../../base/reply.ts";
 import { presentObservers, type Roster } from "../../cluster/members.ts";
-import type { CommandContext, TableEntry, Watcher } from "../../run/module.ts";
+import type { KernelContext, TableEntry, Watcher } from "../../run/kernel-context.ts";
 import type { Via } from "../../run/task.ts";
 import { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./attempts.ts";
 import { isAdministration, isOfReplicas, isRecorded, shownArguments } from "./audited-commands.ts";
@@ -49,7 +49,7 @@ const EXPIRIES: ReadonlySet<string> = new Set(["expired", "hexpired"]);
 const FLUSHES: ReadonlySet<string> = new Set(["flushall", "flushdb"]);
 
 export class Audit implements Watcher {
-  readonly #context: CommandContext;
+  readonly #context: KernelContext;
   readonly #records: Records;
   /** Valid while its record is the current one. */
   #compiled: CompiledRules | undefined;
@@ -59,7 +59,7 @@ export class Audit implements Watcher {
   /** Defined from the first refusal of a commit on. */
   #counts: Map<ByteString, number> | undefined;
 
-  constructor(context: CommandContext) {
+  constructor(context: KernelContext) {
     this.#context = context;
     this.#records = context.records(AUDIT);
     this.#roster = context.members.roster;
@@ -219,4 +219,4 @@ function describe(roster: Roster): readonly string[] {
 }
 
 /** For the commands of a commit. */
-export const auditOf = (context: CommandContext): Audit => context.watcherOf(AUDIT.name) as Audit;
+export const auditOf = (context: KernelContext): Audit => context.watcherOf(AUDIT.name) as Audit;

@@ -1,7 +1,7 @@
 // The commands that the audit log records when they succeed, and the words of them that it hides.
 
 import type { Arguments } from "../../base/command.ts";
-import type { CommandContext, CommandDefinition, TableEntry } from "../../run/module.ts";
+import type { BuiltInCommand, KernelContext, TableEntry } from "../../run/kernel-context.ts";
 import { userChanges } from "../users/commands.ts";
 
 /** Servers report with this command what they have refused. */
@@ -12,10 +12,10 @@ const OF_REPLICAS: ReadonlySet<string> = new Set(["EVICTION.TOUCH", "MEMBER.JOIN
 const SECRET_OPTIONS: ReadonlySet<string> = new Set(["password", "hash", "token", "tokenhash", "revoke"]);
 const HIDDEN = "(hidden)";
 
-export const isAdministration = ({ flags }: CommandDefinition): boolean =>
+export const isAdministration = ({ flags }: BuiltInCommand): boolean =>
   flags.includes("admin") && flags.includes("write");
 
-export const isOfReplicas = ({ flags, name }: CommandDefinition): boolean =>
+export const isOfReplicas = ({ flags, name }: BuiltInCommand): boolean =>
   flags.includes("overtakes") || OF_REPLICAS.has(name);
 
 /** The arguments of a command of the kernel that has succeeded. So each word is what its position says. */
@@ -31,7 +31,7 @@ function withoutSecrets(name: string, args: Arguments): Arguments {
 }
 
 /** A panel with permissions changes its voters by its own vote, so that counts as administration too. */
-export function isRecorded(command: TableEntry, context: CommandContext): boolean {
+export function isRecorded(command: TableEntry, context: KernelContext): boolean {
   if (isAdministration(command)) return !isOfReplicas(command);
   if (command.family !== "panel" || !command.flags.includes("write")) return false;
   return context.authority.kind === "panel" && context.authority.rules.length > 0;

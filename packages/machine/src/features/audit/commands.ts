@@ -9,7 +9,7 @@ import { errors as kernelErrors, syntaxError } from "../../base/errors.ts";
 import { guardErrors } from "../../base/guard-errors.ts";
 import { U48_MAX } from "../../base/packing.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { auditOf } from "./audit.ts";
 import { REPORT_REFUSAL } from "./audited-commands.ts";
 import { RULE_BYTES_MAX, RULES_KEY, RULES_MAX, unpackRules } from "./rules.ts";
@@ -46,7 +46,7 @@ function readOptions(args: Arguments): { count: number; text: ByteString; step: 
   return options;
 }
 
-function read(context: CommandContext, [name, cursorWord, ...rest]: Arguments): Reply {
+function read(context: KernelContext, [name, cursorWord, ...rest]: Arguments): Reply {
   const trail = TRAILS.find((one) => one === word(name));
   if (trail === undefined) throw errors.auditTrail();
   const cursor = rangedInteger(cursorWord!, 0, U48_MAX);
@@ -70,7 +70,7 @@ function read(context: CommandContext, [name, cursorWord, ...rest]: Arguments): 
   return array([integer(isKept(number) ? number : 0), array(found)]);
 }
 
-function head(context: CommandContext): Reply {
+function head(context: KernelContext): Reply {
   const hex = (hash: ByteString): Reply => bulk(toHex(bytesOf(hash)));
   return array(
     TRAILS.map((trail) => {
@@ -81,7 +81,7 @@ function head(context: CommandContext): Reply {
   );
 }
 
-function changeRule(context: CommandContext, [verb, pattern = "", ...rest]: Arguments): Reply {
+function changeRule(context: KernelContext, [verb, pattern = "", ...rest]: Arguments): Reply {
   const audit = auditOf(context);
   const isAdded = word(verb) === "add";
   const hasDatabase = rest.length === 2 && word(rest[0]) === "db";
@@ -96,7 +96,7 @@ function changeRule(context: CommandContext, [verb, pattern = "", ...rest]: Argu
   return integer(1);
 }
 
-function report(context: CommandContext, [user = "", database, command = "", subject, ...rest]: Arguments): Reply {
+function report(context: KernelContext, [user = "", database, command = "", subject, ...rest]: Arguments): Reply {
   if (context.user !== "") throw kernelErrors.noPermission(REPORT_REFUSAL.toLowerCase());
   if (rest.length > 0 || Math.max(user.length, command.length) > NAME_BYTES_MAX) throw syntaxError();
   const { author } = context;
@@ -115,7 +115,7 @@ const emptyTrail = (name: string, at: number): string =>
     ...[4, 5].map((line) => `${line}) "${"0".repeat(64)}"`),
   ].join("\n   ");
 
-export const auditCommands: CommandFamily = {
+export const auditCommands: BuiltInFamily = {
   name: "audit",
   title: "Audit log",
   commands: [

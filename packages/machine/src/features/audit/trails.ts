@@ -7,7 +7,8 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { CHAIN_HASH_BYTES } from "@quorate/core";
 import { type ByteString, byteString, bytesOf, utf8 } from "../../base/byte-string.ts";
 import { Unpacker, u48, varint } from "../../base/packing.ts";
-import type { CommandContext, RecordKind } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
 
 export const AUDIT: RecordKind = { name: "audit" };
 
@@ -33,7 +34,7 @@ const boundsKey = (trail: Trail): ByteString => `t${trail[0]}`;
 const entryKey = (trail: Trail, number: number): ByteString => `e${trail[0]}${u48(number)}`;
 const weightOf = (record: ByteString): number => Math.max(WEIGHT_MIN, record.length);
 
-export function boundsOf(context: CommandContext, trail: Trail): Bounds {
+export function boundsOf(context: KernelContext, trail: Trail): Bounds {
   const record = context.records(AUDIT).peek(boundsKey(trail));
   if (record === undefined) return { first: 1, last: 0, weight: 0, base: "\0".repeat(CHAIN_HASH_BYTES) };
   const from = new Unpacker(record);
@@ -41,17 +42,17 @@ export function boundsOf(context: CommandContext, trail: Trail): Bounds {
 }
 
 /** The hash after the last entry. */
-export function headOf(context: CommandContext, trail: Trail, { base, last }: Bounds): ByteString {
+export function headOf(context: KernelContext, trail: Trail, { base, last }: Bounds): ByteString {
   return last === 0 ? base : context.records(AUDIT).peek(entryKey(trail, last))!.slice(0, CHAIN_HASH_BYTES);
 }
 
 /** The entry must be within the bounds. */
-export function readEntry(context: CommandContext, trail: Trail, number: number): ByteString {
+export function readEntry(context: KernelContext, trail: Trail, number: number): ByteString {
   return context.records(AUDIT).get(entryKey(trail, number))!.slice(CHAIN_HASH_BYTES);
 }
 
 /** Adds an entry with these fields, as JSON. */
-export function append(context: CommandContext, trail: Trail, fields: object): void {
+export function append(context: KernelContext, trail: Trail, fields: object): void {
   const { budget, config } = context;
   const records = context.records(AUDIT);
   const bounds = boundsOf(context, trail);
@@ -72,7 +73,7 @@ export function append(context: CommandContext, trail: Trail, fields: object): v
 
 export type AuditCensus = Readonly<Record<Trail, Pick<Bounds, "first" | "last">>>;
 
-export function auditCensus(context: CommandContext): AuditCensus {
+export function auditCensus(context: KernelContext): AuditCensus {
   const [admin, keys, refused] = TRAILS.map((trail) => {
     const { first, last } = boundsOf(context, trail);
     return { first, last };

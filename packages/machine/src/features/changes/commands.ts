@@ -7,9 +7,9 @@ import { isTenant, keyOfName, tenantOfName, withoutTenant } from "../../base/dat
 import { errors, syntaxError } from "../../base/errors.ts";
 import { array, bulk, integer, NULL, type Reply, replyBytes } from "../../base/reply.ts";
 import type { KeyEntry } from "../../keys/headers.ts";
-import type { CommandContext, CommandFamily, TableEntry } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext, TableEntry } from "../../run/kernel-context.ts";
 
-export const changeCommands: CommandFamily = {
+export const changeCommands: BuiltInFamily = {
   name: "changes",
   title: "Change log",
   isForTenants: true,
@@ -95,7 +95,7 @@ export const changeCommands: CommandFamily = {
             const type = bulk(entry?.type ?? "none");
             if (entry?.type !== "list" && entry?.type !== "zset") return array([type, integer(0)]);
             const reader = readers?.get(entry.type);
-            const isHidden = reader !== undefined && !context.permits(reader);
+            const isHidden = reader !== undefined && !context.access.permits(reader);
             return array([type, isHidden ? NULL : integer(keys.open(entry).index.size)]);
           }),
         );
@@ -151,7 +151,7 @@ export const changeCommands: CommandFamily = {
 
 /** The changes of the user's tenant and keys, with the names that the user knows. A replica reads all changes. */
 function visibleChanges<Change extends { readonly key: ByteString }>(
-  { keyFilter, meta, user }: CommandContext,
+  { access: { keyFilter }, meta, user }: KernelContext,
   changes: readonly Change[],
 ): readonly Change[] {
   if (user === "") return changes;
@@ -167,7 +167,7 @@ const COUNT_MAX = 10_000;
 const VALUE_BYTES_MAX = 1024 * 1024;
 const ELEMENTS_MAX = 10_000;
 
-function wholeValue(context: CommandContext, key: ByteString, entry: KeyEntry, reader: TableEntry | undefined): Reply {
+function wholeValue(context: KernelContext, key: ByteString, entry: KeyEntry, reader: TableEntry | undefined): Reply {
   if (reader === undefined || entry.body.length > VALUE_BYTES_MAX) return NULL;
   if (entry.trees !== undefined && context.keys.open(entry).index.size > ELEMENTS_MAX) return NULL;
   const value = context.call([reader.name, key, ...reader.readsWhole!.args], reader);

@@ -5,9 +5,9 @@ import { type Arguments, FIRST_KEY } from "../../base/command.ts";
 import { errors, syntaxError } from "../../base/errors.ts";
 import { Unpacker, varint } from "../../base/packing.ts";
 import { array, integer, NULL } from "../../base/reply.ts";
-import type { CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily } from "../../run/kernel-context.ts";
 
-export const limitCommands: CommandFamily = {
+export const limitCommands: BuiltInFamily = {
   name: "limits",
   category: "limit",
   title: "Limits and counters",

@@ -6,7 +6,7 @@ import { FIRST_KEY } from "../../base/command.ts";
 import { errors } from "../../base/errors.ts";
 import type { KeyType } from "../../base/key-types.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import {
   expireAndGrant,
   grant,
@@ -42,7 +42,7 @@ export function tokenArgument(arg: ByteString): number {
 }
 
 /** Grants the lease if it is free, or extends it if `owner` holds it. Returns the token or null. */
-function takeLease(context: CommandContext, { key, type, permits }: LeaseKey, owner: ByteString, ms: Millis): Reply {
+function takeLease(context: KernelContext, { key, type, permits }: LeaseKey, owner: ByteString, ms: Millis): Reply {
   const { config, start } = context;
   if (owner.length > config.keyBytesMax) throw errors.leaseOwner(config.keyBytesMax);
   const lease = openLease(context, { key, type, permits });
@@ -62,7 +62,7 @@ function takeLease(context: CommandContext, { key, type, permits }: LeaseKey, ow
  * in the queue; 0: the owner holds the lease.
  */
 function awaitLease(
-  context: CommandContext,
+  context: KernelContext,
   { key, type, permits }: LeaseKey,
   owner: ByteString,
   ms: Millis,
@@ -79,7 +79,7 @@ function awaitLease(
   return array([NULL, integer(position < 0 ? waiters.length : position + 1)]);
 }
 
-function extendLease(context: CommandContext, key: ByteString, type: KeyType, token: number, ms: Millis): Reply {
+function extendLease(context: KernelContext, key: ByteString, type: KeyType, token: number, ms: Millis): Reply {
   const { start } = context;
   const lease = readLease(context, key, type);
   if (lease?.holders.some((holder) => holder.token === token) !== true) throw errors.fenced(token, key);
@@ -87,7 +87,7 @@ function extendLease(context: CommandContext, key: ByteString, type: KeyType, to
   return OK;
 }
 
-function releaseLease(context: CommandContext, key: ByteString, type: KeyType, token: number): Reply {
+function releaseLease(context: KernelContext, key: ByteString, type: KeyType, token: number): Reply {
   const { start } = context;
   const lease = readLease(context, key, type);
   const holders = lease?.holders.filter((holder) => holder.token !== token);
@@ -98,7 +98,7 @@ function releaseLease(context: CommandContext, key: ByteString, type: KeyType, t
 }
 
 /** Removes an owner from the holders and from the queue. Returns 1, or 0 if it was in neither. */
-function leaveLease(context: CommandContext, key: ByteString, type: KeyType, owner: ByteString): Reply {
+function leaveLease(context: KernelContext, key: ByteString, type: KeyType, owner: ByteString): Reply {
   const { start } = context;
   const lease = readLease(context, key, type);
   if (lease === undefined) return integer(0);
@@ -110,7 +110,7 @@ function leaveLease(context: CommandContext, key: ByteString, type: KeyType, own
 }
 
 /** The holders, each with owner, token and remaining time, and the number of waiters. Null without holders. */
-function describeLease(context: CommandContext, key: ByteString, type: KeyType): Reply {
+function describeLease(context: KernelContext, key: ByteString, type: KeyType): Reply {
   const { now } = context;
   const lease = queryLease(context, key, type);
   if (lease === undefined || lease.holders.length === 0) return NULL;
@@ -120,7 +120,7 @@ function describeLease(context: CommandContext, key: ByteString, type: KeyType):
   return array([array(holders), integer(lease.waiters.length)]);
 }
 
-function openLease(context: CommandContext, { key, type, permits }: LeaseKey): Lease {
+function openLease(context: KernelContext, { key, type, permits }: LeaseKey): Lease {
   const lease = readLease(context, key, type) ?? newLease(permits);
   if (lease.permits !== permits) throw errors.permitsDiffer(key, lease.permits);
   return lease;
@@ -134,7 +134,7 @@ function prolonged(lease: Lease, token: number, endsAt: Millis): Lease {
   return { ...lease, holders };
 }
 
-export const leaseCommands: CommandFamily = {
+export const leaseCommands: BuiltInFamily = {
   name: "lease",
   title: "Locks, elections, semaphores",
   isForTenants: true,

@@ -14,7 +14,7 @@ import type { KeyType } from "../../base/key-types.ts";
 import { readU48, sized, Unpacker, u48, varint } from "../../base/packing.ts";
 import type { KeyEntry } from "../../keys/headers.ts";
 import { LEASES } from "../../keys/keyspace.ts";
-import type { CommandContext, DeadlineKind } from "../../run/module.ts";
+import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
 
 interface Holder {
   readonly owner: ByteString;
@@ -43,7 +43,7 @@ export interface Lease {
 const NEW: Lease = { permits: 1, holders: [], waiters: [], deadline: 0 };
 
 /** The lease of a key, with all changes up to the current log time applied. */
-export function readLease(context: CommandContext, key: ByteString, type: KeyType): Lease | undefined {
+export function readLease(context: KernelContext, key: ByteString, type: KeyType): Lease | undefined {
   const entry = context.keys.readAs(key, type);
   if (entry === undefined) return undefined;
   const lease = unpackLease(context, entry.body);
@@ -58,7 +58,7 @@ export function readLease(context: CommandContext, key: ByteString, type: KeyTyp
  * As `readLease`, for queries: it writes nothing, and throws `DeadlinePassed` if a holder's end has passed by the wall
  * clock only.
  */
-export function queryLease(context: CommandContext, key: ByteString, type: KeyType): Lease | undefined {
+export function queryLease(context: KernelContext, key: ByteString, type: KeyType): Lease | undefined {
   const entry = context.keys.readAs(key, type);
   if (entry === undefined) return undefined;
   const lease = unpackLease(context, entry.body);
@@ -67,7 +67,7 @@ export function queryLease(context: CommandContext, key: ByteString, type: KeyTy
 }
 
 /** Whether the token's lease is still valid. */
-export function holds(context: CommandContext, key: ByteString, token: number): boolean {
+export function holds(context: KernelContext, key: ByteString, token: number): boolean {
   const entry = context.keys.read(key);
   if (entry === undefined || !isLease(entry)) return false;
   const { holders } = unpackLease(context, context.keys.bodyOf(entry));
@@ -78,13 +78,13 @@ export function isLease({ type }: KeyEntry): boolean {
   return LEASES.has(type);
 }
 
-function newHolder({ meta }: CommandContext, owner: ByteString, endsAt: Millis): Holder {
+function newHolder({ meta }: KernelContext, owner: ByteString, endsAt: Millis): Holder {
   return { owner, token: ++meta.fence, endsAt };
 }
 
 /** Adds a holder with a new fencing token. */
 export function grant(
-  context: CommandContext,
+  context: KernelContext,
   lease: Lease,
   owner: ByteString,
   endsAt: Millis,
@@ -105,7 +105,7 @@ export function newLease(permits: number): Lease {
  * Removes expired holders and waiters, and grants free permits to waiters in order. New leases start at `start`, not at
  * log time: after an idle period log time is behind the timestamp of the command's block.
  */
-export function expireAndGrant(context: CommandContext, lease: Lease, start: Millis): Lease {
+export function expireAndGrant(context: KernelContext, lease: Lease, start: Millis): Lease {
   const { time } = context.meta;
   const waiters = lease.waiters.filter(({ until }) => until === 0 || until > time);
   const holders = lease.holders.filter(({ endsAt }) => endsAt > time);
@@ -115,7 +115,7 @@ export function expireAndGrant(context: CommandContext, lease: Lease, start: Mil
 }
 
 /** Writes a lease. Removes the key if it has no holders and no waiters. */
-export function saveLease(context: CommandContext, key: ByteString, type: KeyType, lease: Lease, event: string): void {
+export function saveLease(context: KernelContext, key: ByteString, type: KeyType, lease: Lease, event: string): void {
   const ends = [...lease.holders.map(({ endsAt }) => endsAt), ...lease.waiters.map(({ until }) => until)];
   const deadline = ends.filter((at) => at !== 0).reduce((first, at) => (first === 0 || at < first ? at : first), 0);
   if (deadline !== lease.deadline) {
@@ -132,14 +132,14 @@ export function saveLease(context: CommandContext, key: ByteString, type: KeyTyp
 }
 
 /** The end of a holder's lease, or of a waiter's time-out. A lease is a key, so the tenant of its database pays. */
-export const leaseEnds: DeadlineKind = {
+export const leaseEnds: BuiltInDeadline = {
   name: "locks.end",
   run(context, { at, id }) {
     if (context.databases.selectKeyspace(readU48(id, 0))) advance(context, id.slice(6), at);
   },
 };
 
-const endOf = ({ meta }: CommandContext, key: ByteString, at: Millis): Deadline => ({
+const endOf = ({ meta }: KernelContext, key: ByteString, at: Millis): Deadline => ({
   tenant: tenantOf(meta.database),
   owner: NO_USER,
   kind: leaseEnds.name,
@@ -147,7 +147,7 @@ const endOf = ({ meta }: CommandContext, key: ByteString, at: Millis): Deadline 
   id: u48(meta.keyspace) + key,
 });
 
-function advance(context: CommandContext, key: ByteString, at: Millis): void {
+function advance(context: KernelContext, key: ByteString, at: Millis): void {
   const entry = context.keys.read(key);
   if (entry === undefined || !isLease(entry)) return;
   const lease = unpackLease(context, context.keys.bodyOf(entry));
@@ -165,7 +165,7 @@ function packLease({ permits, holders, waiters, deadline }: Lease): ByteString {
   return head + held.join("") + waiting.join("");
 }
 
-function unpackLease({ budget }: CommandContext, body: ByteString): Lease {
+function unpackLease({ budget }: KernelContext, body: ByteString): Lease {
   const from = new Unpacker(body);
   const [permits, deadline, holderCount, waiterCount] = [from.varint(), from.varint(), from.varint(), from.varint()];
   budget.unpack(holderCount + waiterCount);

@@ -37,9 +37,8 @@ import {
   presentObservers,
   type Roster,
 } from "../../cluster/members.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { checkMayEnterByzantineMode } from "../users/trust.ts";
-import { isApprovedBy } from "../votes/authority.ts";
 import { dismissOperators, foundOperators } from "../votes/operators.ts";
 import { readPanel } from "../votes/panels.ts";
 import { thresholdArgument } from "../votes/threshold.ts";
@@ -150,9 +149,9 @@ function checkNewKey({ learners, members, observers }: Roster, key: Uint8Array):
 }
 
 /** In Byzantine mode, no single user may change the members, not even one with a key. */
-function rosterToChange(context: CommandContext): Roster {
+function rosterToChange(context: KernelContext): Roster {
   if (context.members.areSelected) throw errors.memberSelected();
-  if (context.isByzantine && !isApprovedBy(context, OPERATORS_PANEL))
+  if (context.isByzantine && !context.access.isApprovedBy(OPERATORS_PANEL))
     throw readPanel(context, OPERATORS_PANEL) ? errors.memberNeedsVote(OPERATORS_PANEL) : errors.memberFixed();
   return context.members.roster;
 }
@@ -187,7 +186,7 @@ function possible(before: Composition, change: Change): Composition {
 }
 
 /** Returns the number of the new epoch, or `PREPARING`. `takeEffect` is called only in the first case. */
-function beginEpoch(context: CommandContext, change: Change, isForced: boolean, takeEffect?: () => void): Reply {
+function beginEpoch(context: KernelContext, change: Change, isForced: boolean, takeEffect?: () => void): Reply {
   const { index, members } = context;
   const next = changed(members.roster, change, isForced);
   if (!prepareKeyRemoval(context, next)) return PREPARING;
@@ -201,7 +200,7 @@ const promotionOf = (member: Learner): Change => ({ kind: "put", member, replace
 const openInvitations = ({ invitations }: Roster, time: Millis): readonly Invitation[] =>
   invitations.filter(({ expiresAt }) => expiresAt > time);
 
-function invite(context: CommandContext, [name, token, ...rest]: Arguments): Reply {
+function invite(context: KernelContext, [name, token, ...rest]: Arguments): Reply {
   const roster = rosterToChange(context);
   const options = optionsOf(rest, { stake: 1, replace: 1, spare: 1, observer: 0, from: 1, ttl: 1, force: 0 });
   const [stake, replace, spare, ttl] = ["stake", "replace", "spare", "ttl"].map((option) => options.get(option)?.[0]);
@@ -260,7 +259,7 @@ export function checkJoin(cluster: Cluster, roster: Roster, time: Millis, args: 
   return { ...learner, publicKey, address };
 }
 
-function join({ budget, members, time }: CommandContext, args: Arguments): Reply {
+function join({ budget, members, time }: KernelContext, args: Arguments): Reply {
   budget.step(2 * SIGNATURE_STEPS);
   const { roster } = members;
   const learner = checkJoin(members.cluster, roster, time, args);
@@ -273,7 +272,7 @@ function join({ budget, members, time }: CommandContext, args: Arguments): Reply
   return integer(learner.number);
 }
 
-function promote(context: CommandContext, [name, directory, index, time, signature]: Arguments): Reply {
+function promote(context: KernelContext, [name, directory, index, time, signature]: Arguments): Reply {
   const { budget, members } = context;
   budget.step(SIGNATURE_STEPS);
   const { learners } = members.roster;
@@ -298,7 +297,7 @@ function promote(context: CommandContext, [name, directory, index, time, signatu
  * clients, and a Byzantine member can be such a client.
  */
 function reporter(
-  { author, budget, members }: CommandContext,
+  { author, budget, members }: KernelContext,
   statement: (member: EpochMember) => Arguments,
   signature: ByteString,
 ): EpochMember {
@@ -310,7 +309,7 @@ function reporter(
 }
 
 /** The signature covers the id before, so an earlier report cannot be repeated. */
-function recordDirectory(context: CommandContext, [directory = "", signature]: Arguments): Reply {
+function recordDirectory(context: KernelContext, [directory = "", signature]: Arguments): Reply {
   const { members } = context;
   hexBytes(directory, "directory", DIRECTORY_BYTES);
   const own = reporter(context, (before) => ["directory", before.directory, directory], signature!);
@@ -320,7 +319,7 @@ function recordDirectory(context: CommandContext, [directory = "", signature]: A
   return OK;
 }
 
-function reportDead(context: CommandContext, [signature, ...report]: Arguments): Reply {
+function reportDead(context: KernelContext, [signature, ...report]: Arguments): Reply {
   const { author, time } = context;
   const [name, directory = "", until, ...numbers] = report;
   const { roster } = context.members;
@@ -361,7 +360,7 @@ function deadMember(roster: Roster, time: Millis, reports: readonly DeathReport[
   });
 }
 
-function set(context: CommandContext, [name, ...rest]: Arguments): Reply {
+function set(context: KernelContext, [name, ...rest]: Arguments): Reply {
   const roster = rosterToChange(context);
   const options = optionsOf(rest, { stake: 1, address: 1, key: 2, force: 0 });
   let member = memberNamed(roster, name!);
@@ -379,7 +378,7 @@ function set(context: CommandContext, [name, ...rest]: Arguments): Reply {
   return beginEpoch(context, { kind: "put", member }, options.has("force"));
 }
 
-function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Arguments): Reply {
+function setFaults(context: KernelContext, [crash, byzantine, ...rest]: Arguments): Reply {
   const roster = rosterToChange(context);
   const bound = (arg: ByteString): number => rangedInteger(arg, 0, STAKE_TOTAL_MAX);
   const change = { kind: "fault", fault: { crash: bound(crash!), byzantine: bound(byzantine!) } } as const;
@@ -415,7 +414,7 @@ const mapOf = (fields: Readonly<Record<string, Reply>>): Reply => ({
   entries: Object.entries(fields).map(([name, value]) => [bulk(name), value]),
 });
 
-function list({ aheadMs, members, time }: CommandContext): Reply {
+function list({ aheadMs, members, time }: KernelContext): Reply {
   const { roster } = members;
   const named = ({ name, number, stake }: EpochMember) => ({
     name: bulk(utf8(name)),
@@ -458,7 +457,7 @@ const KEY = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29";
 const DIRECTORY = "9f86d081884c7d659a2feaa0c55ad015";
 const FLAGS = ["write", "admin", "changes-no-keys"] as const;
 
-export const memberCommands: CommandFamily = {
+export const memberCommands: BuiltInFamily = {
   name: "member",
   title: "Members",
   commands: [

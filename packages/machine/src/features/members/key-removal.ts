@@ -5,8 +5,8 @@
 // of the epoch hashes the whole state. For a large state, that would stop the cluster for too long. So the change waits while ordinary
 // commits hash the state page by page.
 import { type Composition, type Millis, removesKey } from "@quorate/core";
-import { dataBytes } from "../../keys/eviction.ts";
-import type { CommandContext } from "../../run/module.ts";
+import { dataBytes } from "../../keys/databases.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
 
 /** Up to this size, the last commit of the epoch hashes the state, and the change needs no preparation. */
 const SMALL_STATE_BYTES = 2 * 1024 * 1024;
@@ -16,7 +16,7 @@ const LOG_ENTRY_BYTES = 64;
 const PREPARED_MS: Millis = 3_600_000;
 
 /** Returns whether this committee can begin now. If not, begins or continues the preparation. */
-export function prepareKeyRemoval(context: CommandContext, next: Composition): boolean {
+export function prepareKeyRemoval(context: KernelContext, next: Composition): boolean {
   const { digests, members, time } = context;
   if (!removesKey(members.roster, next) || digests.digester === members.digesterOf(true)) return true;
   if (estimateBytes(context) <= SMALL_STATE_BYTES) return true;
@@ -25,6 +25,6 @@ export function prepareKeyRemoval(context: CommandContext, next: Composition): b
 }
 
 /** Uses counters, because the content of the store depends on the flushes of each replica. Indexes and garbage do not count. */
-function estimateBytes({ meta, usage }: CommandContext): number {
+function estimateBytes({ meta, usage }: KernelContext): number {
   return dataBytes(meta) + usage.totalBytes() + LOG_ENTRY_BYTES * meta.logEntries;
 }

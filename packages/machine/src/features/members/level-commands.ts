@@ -10,8 +10,7 @@ import { shown, syntaxError } from "../../base/errors.ts";
 import { bulk, integer, OK, type Reply } from "../../base/reply.ts";
 import { commonLevel, nextSupport, supportOf } from "../../cluster/levels.ts";
 import { presentObservers } from "../../cluster/members.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
-import { isApprovedBy } from "../votes/authority.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 
 const WORDS = {
   levelLower: "ERR the cluster has level {0}, and a level never falls",
@@ -27,9 +26,9 @@ const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 
 const LEVEL_LIMIT = 1_000_000;
 
-function raise(context: CommandContext, [word]: Arguments): Reply {
+function raise(context: KernelContext, [word]: Arguments): Reply {
   const { isByzantine, levels, members } = context;
-  if (isByzantine && !isApprovedBy(context, OPERATORS_PANEL)) throw errors.levelNeedsVote(OPERATORS_PANEL);
+  if (isByzantine && !context.access.isApprovedBy(OPERATORS_PANEL)) throw errors.levelNeedsVote(OPERATORS_PANEL);
   const [level, present] = [rangedInteger(word!, 1, LEVEL_LIMIT), levels.record.level];
   if (level < present) throw errors.levelLower(present);
   if (level === present) return OK;
@@ -46,7 +45,7 @@ function raise(context: CommandContext, [word]: Arguments): Reply {
 }
 
 /** Clients also write into a member's blocks. Without the signature, they could raise the level above that of all builds. */
-function support({ author, budget, levels, members }: CommandContext, args: Arguments): Reply {
+function support({ author, budget, levels, members }: KernelContext, args: Arguments): Reply {
   const [word, signature = "", observer, ...rest] = args;
   if (rest.length > 0) throw syntaxError();
   const level = rangedInteger(word!, 1, LEVEL_LIMIT);
@@ -69,7 +68,7 @@ function support({ author, budget, levels, members }: CommandContext, args: Argu
   return OK;
 }
 
-function get({ levels, members }: CommandContext): Reply {
+function get({ levels, members }: KernelContext): Reply {
   const [{ record }, { roster }] = [levels, members];
   const reports = roster.members.map(
     ({ name, number }) => [bulk(utf8(name)), integer(supportOf(record, number))] as const,
@@ -86,7 +85,7 @@ function get({ levels, members }: CommandContext): Reply {
 
 const FLAGS = ["write", "admin", "changes-no-keys"] as const;
 
-export const levelCommands: CommandFamily = {
+export const levelCommands: BuiltInFamily = {
   name: "level",
   title: "Feature level",
   commands: [

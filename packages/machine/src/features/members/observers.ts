@@ -5,7 +5,7 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { type DeclaredErrors, declareErrors } from "../../base/command-error.ts";
 import { shown } from "../../base/errors.ts";
 import { presentObservers, type Roster } from "../../cluster/members.ts";
-import type { CommandContext } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
 
 const WORDS = {
   observerTaken: "ERR '{0}' is an observer already; choose another name, or remove that observer",
@@ -39,7 +39,7 @@ export function feedersOf(roster: Roster, invited: number, names: ByteString | u
 }
 
 /** Returns false if there is no such observer. The members feed an observer that has lost its last feeder. */
-export function removeObserver({ index, members }: CommandContext, name: ByteString): boolean {
+export function removeObserver({ index, members }: KernelContext, name: ByteString): boolean {
   const { invitations, observers } = members.roster;
   const present = presentObservers(members.roster);
   const removed = present.find((observer) => observer.name === name);

@@ -3,11 +3,42 @@
 //   putObserver ──► observer ◄──seatMembers──► member ──seatMembers──► removed
 //                      └──removeObserver──► removed
 import { createCommittee, type EpochMember, type FaultBounds, type MemberNumber } from "@quorate/core";
-import type { CommandContext } from "../../run/module.ts";
+import { SIGNATURE_STEPS } from "../../accounts/budget.ts";
+import type { Membership } from "../../run/host.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
+import { mayEnterByzantineMode } from "../users/trust.ts";
+import { removeObserver } from "./observers.ts";
 
-/** Adds an observer, or changes the one with this number. Returns its number. */
-export function putObserver(
-  { members }: CommandContext,
+export const membershipOf = (context: KernelContext): Membership => ({
+  get roster() {
+    return context.members.roster;
+  },
+  get isByzantine() {
+    return context.isByzantine;
+  },
+  get mayEnterByzantineMode() {
+    return mayEnterByzantineMode(context);
+  },
+  get isLevelRaised() {
+    return context.levels.record.level !== context.level;
+  },
+  verify(publicKey, message, signature) {
+    context.meter.step(SIGNATURE_STEPS);
+    return context.members.cluster.verify(publicKey, message, signature);
+  },
+  putObserver: (replica, number) => putObserver(context, replica, number),
+  removeObserver: (name) => removeObserver(context, name),
+  passSeat: (from, to) => context.guard.passSeat(from, to),
+  seatMembers: (next, fault, stays) => seatMembers(context, next, fault, stays),
+  prepareByzantineMode: () => mayEnterByzantineMode(context) && prepareDigester(context, true),
+  raiseLevel(level) {
+    const [{ levels }, { epoch, members }] = [context, context.members.roster];
+    if (level > context.level && levels.lacking(members, level).length === 0) levels.raise(level, epoch);
+  },
+});
+
+function putObserver(
+  { members }: KernelContext,
   replica: Pick<EpochMember, "address" | "name" | "publicKey">,
   number: MemberNumber = members.roster.nextNumber,
 ): MemberNumber {
@@ -20,9 +51,8 @@ export function putObserver(
   return number;
 }
 
-/** Ends the epoch. Each of the `next` members is a member or an observer now. Another member stays as an observer if `stays` says so. */
-export function seatMembers(
-  { index, members }: CommandContext,
+function seatMembers(
+  { index, members }: KernelContext,
   next: readonly EpochMember[],
   fault: FaultBounds,
   stays: (member: EpochMember) => boolean,
@@ -45,7 +75,7 @@ export function seatMembers(
  * Begins the change to the digester of a fault model, and returns whether the state has it. A member could forge a snapshot for
  * the fast digest, so Byzantine mode begins only when the digest is cryptographic.
  */
-export function prepareDigester({ digests, members }: CommandContext, isByzantine: boolean): boolean {
+export function prepareDigester({ digests, members }: KernelContext, isByzantine: boolean): boolean {
   const digester = members.digesterOf(isByzantine);
   members.update({ digester });
   return digests.digester === digester && !digests.isMoving;

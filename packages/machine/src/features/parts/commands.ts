@@ -8,7 +8,7 @@ import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { errors, wrongArity } from "../../base/errors.ts";
 import { decodeLogged, type LoggedCommand } from "../../base/logged-command.ts";
 import { OK, type Reply } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { addPart, PART_ID_BYTES_MAX, PARTS_MAX, takeParts } from "./parts.ts";
 
 /** A member makes such a command for each part of a client's command. */
@@ -17,7 +17,7 @@ export const PART = "PART";
 const partNumber = (word: ByteString): number => (/^[0-9]{1,9}$/.test(word) ? Number(word) : Number.NaN);
 
 /** Stores a part. Returns the whole command after its last part. */
-function takePart(context: CommandContext, args: Arguments): Reply | LoggedCommand {
+function takePart(context: KernelContext, args: Arguments): Reply | LoggedCommand {
   const { author, budget, config, guard, user } = context;
   const [name = "", numberWord = "", countWord = "", bytes] = args;
   const [number, count] = [partNumber(numberWord), partNumber(countWord)];
@@ -41,7 +41,7 @@ function takePart(context: CommandContext, args: Arguments): Reply | LoggedComma
   return command;
 }
 
-export const partCommands: CommandFamily = {
+export const partCommands: BuiltInFamily = {
   name: "parts",
   title: "Large commands",
   commands: [

@@ -7,7 +7,8 @@ import type { Deadline } from "../../accounts/deadlines.ts";
 import type { OwnerId } from "../../accounts/usage.ts";
 import { afterPrefix, type ByteString } from "../../base/byte-string.ts";
 import { readU48, sized, u48 } from "../../base/packing.ts";
-import type { CommandContext, DeadlineKind, RecordKind } from "../../run/module.ts";
+import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
 import type { Entry } from "../../store/store.ts";
 
 /** By id: when the parts expire. By id and number: a part. */
@@ -29,7 +30,7 @@ export const PARTS_MAX = 4096;
 export const PART_ID_BYTES_MAX = 64;
 
 /** Returns false if there is no space for it. The first part that arrives sets the deadline, also if it is not part 0. */
-export function addPart(context: CommandContext, { id, number, bytes, owner }: Part): boolean {
+export function addPart(context: KernelContext, { id, number, bytes, owner }: Part): boolean {
   const records = context.records(PARTS);
   const [prefix, key] = [sized(id), sized(id) + u48(number)];
   const growth = bytes.length - (records.get(key)?.length ?? 0);
@@ -44,14 +45,14 @@ export function addPart(context: CommandContext, { id, number, bytes, owner }: P
 }
 
 /** All parts of a command in order. They are removed. Undefined unless they have the numbers from 0 to `count` - 1. */
-export function takeParts(context: CommandContext, id: ByteString, count: number): ByteString | undefined {
+export function takeParts(context: KernelContext, id: ByteString, count: number): ByteString | undefined {
   const parts = removeParts(context, id);
   if (parts.length !== count || parts.at(-1)?.[0] !== sized(id) + u48(count - 1)) return undefined;
   return parts.map(([, bytes]) => bytes).join("");
 }
 
 /** Removes the parts of a command and their deadline. Returns the records of the parts. */
-function removeParts(context: CommandContext, id: ByteString): readonly Entry[] {
+function removeParts(context: KernelContext, id: ByteString): readonly Entry[] {
   const [records, prefix] = [context.records(PARTS), sized(id)];
   const [head, ...parts] = records.range({ from: prefix, to: afterPrefix(prefix), limit: PARTS_MAX + 1 });
   if (head === undefined) return [];
@@ -60,6 +61,6 @@ function removeParts(context: CommandContext, id: ByteString): readonly Entry[] 
   return parts;
 }
 
-const expire = (context: CommandContext, { id }: Deadline): void => void removeParts(context, id);
+const expire = (context: KernelContext, { id }: Deadline): void => void removeParts(context, id);
 
-export const partEnds: DeadlineKind = { name: "parts.end", run: expire, discard: expire };
+export const partEnds: BuiltInDeadline = { name: "parts.end", run: expire, discard: expire };

@@ -8,7 +8,7 @@ import { type DeclaredErrors, declareErrors } from "../../base/command-error.ts"
 import { packReply } from "../../base/pack-reply.ts";
 import { packList, sized, U48_MAX, Unpacker, varint } from "../../base/packing.ts";
 import { array, bulk, integer, NULL, type Reply, replyBytes } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { ENTRY_BYTES_MAX, Receipts } from "./receipts.ts";
 
 const WORDS = {
@@ -22,7 +22,7 @@ const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 /** For the two hashes of a short entry. */
 const APPEND_STEPS = 40;
 
-function run(context: CommandContext, [tag, ...words]: Arguments): Reply {
+function run(context: KernelContext, [tag, ...words]: Arguments): Reply {
   const { index, time, user } = context;
   const { database } = context.meta;
   const checkSize = (bytes: number): void => {
@@ -40,8 +40,8 @@ function run(context: CommandContext, [tag, ...words]: Arguments): Reply {
   return array([integer(number), reply]);
 }
 
-function get(context: CommandContext, [word]: Arguments): Reply {
-  const { isAdministrator, user } = context;
+function get(context: KernelContext, [word]: Arguments): Reply {
+  const [{ user }, { isAdministrator }] = [context, context.access];
   const number = rangedInteger(word!, 1, U48_MAX);
   const entry = new Receipts(context).entry(number);
   if (entry === undefined) return NULL;
@@ -51,7 +51,7 @@ function get(context: CommandContext, [word]: Arguments): Reply {
   return bulk(entry);
 }
 
-export const receiptCommands: CommandFamily = {
+export const receiptCommands: BuiltInFamily = {
   name: "receipt",
   title: "Receipts",
   commands: [

@@ -9,7 +9,7 @@ import { CHAIN_HASH_BYTES, type Chain, type ChainLink, headInput, leafInput } fr
 import type { Records } from "../../accounts/records.ts";
 import { type ByteString, byteString, bytesOf } from "../../base/byte-string.ts";
 import { Unpacker, u48, varint } from "../../base/packing.ts";
-import type { CommandContext } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
 
 const BOUNDS_KEY = "b";
 const linkKey = (number: number): ByteString => `l${u48(number)}`;
@@ -23,7 +23,7 @@ const WEIGHT_MAX = 64 * 1024 * 1024;
 export class Receipts implements Chain {
   readonly #records: Records;
 
-  constructor(context: CommandContext) {
+  constructor(context: KernelContext) {
     this.#records = context.records({ name: "receipts" });
   }
 

@@ -12,7 +12,7 @@ import { withoutLocation } from "../../base/database-names.ts";
 import { guardErrors as errors } from "../../base/guard-errors.ts";
 import type { LoggedCommand } from "../../base/logged-command.ts";
 import { type Reply, replyBytes } from "../../base/reply.ts";
-import type { CommandContext, TableEntry } from "../../run/module.ts";
+import type { KernelContext, TableEntry } from "../../run/kernel-context.ts";
 import { UsedSignatures } from "./signatures.ts";
 
 /** Each of them changes only what concerns its author, or checks a signature in its words. */
@@ -42,7 +42,7 @@ export type Admission = "signed" | "unsigned" | Reply;
 
 /** `found` is the command in database 0. */
 export function admit(
-  context: CommandContext,
+  context: KernelContext,
   author: MemberNumber,
   command: LoggedCommand,
   found: TableEntry | undefined,
@@ -59,7 +59,7 @@ export function admit(
 }
 
 function admitGuarded(
-  context: CommandContext,
+  context: KernelContext,
   author: MemberNumber,
   command: LoggedCommand,
   found?: TableEntry,
@@ -77,7 +77,7 @@ function admitGuarded(
   return isSigned(context, author, command) ? "signed" : errors.guardSignature.reply();
 }
 
-function isSigned(context: CommandContext, author: MemberNumber, command: LoggedCommand): boolean {
+function isSigned(context: KernelContext, author: MemberNumber, command: LoggedCommand): boolean {
   const { clientSignature, notAfter, user, words } = command;
   if (clientSignature === undefined || notAfter > NOT_AFTER_MAX) return false;
   const { keys } = context.guard.trustOf(user);
@@ -95,7 +95,7 @@ function isSigned(context: CommandContext, author: MemberNumber, command: Logged
  * A session applies each number once. Without one, the state keeps the reply: another member may have copied the command from the
  * block of the client's replica, and may have run it first.
  */
-function unlessUsed(context: CommandContext, { clientSignature, notAfter, session }: LoggedCommand): Admission {
+function unlessUsed(context: KernelContext, { clientSignature, notAfter, session }: LoggedCommand): Admission {
   if (session !== undefined) return "signed";
   if (notAfter > context.time + VALID_MS_MAX) return errors.guardTooEarly.reply(VALID_MS_MAX);
   return new UsedSignatures(context).replyOf(byteString(clientSignature!)) ?? "signed";
@@ -103,7 +103,7 @@ function unlessUsed(context: CommandContext, { clientSignature, notAfter, sessio
 
 /** Call it after a signed command has run, also if it has failed. */
 export function recordUse(
-  context: CommandContext,
+  context: KernelContext,
   { clientSignature, notAfter, session }: LoggedCommand,
   reply: Reply,
 ): void {

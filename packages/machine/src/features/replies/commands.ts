@@ -8,12 +8,12 @@ import { DeclaredError } from "../../base/command-error.ts";
 import { tenantOf } from "../../base/database-names.ts";
 import { errors, syntaxError } from "../../base/errors.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { onceCommand } from "./once.ts";
 import { SESSIONS, type Session, type SessionOutcome, Sessions } from "./sessions.ts";
 
 /** The session, if the user may use it. */
-function ownSession(context: CommandContext, id: ByteString): Session {
+function ownSession(context: KernelContext, id: ByteString): Session {
   const sessions = new Sessions(context);
   const session = sessions.read(id);
   if (session === undefined) throw errors.noSession();
@@ -28,7 +28,7 @@ function sequenceArgument(arg: string): number {
 /** Deeper than any reply without an outcome in it. A session keeps the reply that contains an outcome, so outcomes can nest. */
 const OUTCOME_DEPTH_MAX = 128;
 
-function readOutcome(context: CommandContext, id: ByteString, sequence: number): SessionOutcome | undefined {
+function readOutcome(context: KernelContext, id: ByteString, sequence: number): SessionOutcome | undefined {
   return new Sessions(context).outcome(id, sequence, (depth) => {
     context.budget.unpack();
     if (depth > OUTCOME_DEPTH_MAX) throw errors.outcomeTooDeep();
@@ -40,7 +40,7 @@ function outcomeReply(session: Session, sequence: number, outcome: SessionOutcom
   return array([bulk(sequence <= session.acknowledged ? "forgotten" : "pending"), NULL]);
 }
 
-export const sessionCommands: CommandFamily = {
+export const sessionCommands: BuiltInFamily = {
   name: "session",
   title: "Sessions",
   isForTenants: true,

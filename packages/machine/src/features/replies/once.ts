@@ -11,7 +11,7 @@ import { type DeclaredErrors, declareErrors, OverBudget } from "../../base/comma
 import { syntaxError } from "../../base/errors.ts";
 import { packList, varint } from "../../base/packing.ts";
 import { type Reply, replyBytes } from "../../base/reply.ts";
-import type { CommandContext, CommandDefinition } from "../../run/module.ts";
+import type { BuiltInCommand, KernelContext } from "../../run/kernel-context.ts";
 import { keepRequest, REQUESTS, readRequest } from "./request-ids.ts";
 
 const WORDS = {
@@ -36,14 +36,14 @@ const HASH_STEPS = 20;
 const hasDuration = (args: Arguments): boolean => word(args[1]) === "px";
 const commandIn = (args: Arguments): Arguments => args.slice(hasDuration(args) ? 3 : 1);
 
-function hashOf({ budget, meta }: CommandContext, [name, ...args]: Arguments): ByteString {
+function hashOf({ budget, meta }: KernelContext, [name, ...args]: Arguments): ByteString {
   const bytes = varint(meta.database) + packList([word(name), ...args]);
   budget.step(HASH_STEPS + Math.ceil(bytes.length / SHA256_BYTES_PER_STEP));
   return byteString(sha256(bytesOf(bytes)).subarray(0, HASH_BYTES));
 }
 
 /** `failure` stands for the reply of the command, which then does not run. */
-function run(context: CommandContext, args: Arguments, failure?: Reply): Reply {
+function run(context: KernelContext, args: Arguments, failure?: Reply): Reply {
   const { config, start, user } = context;
   const [id, words] = [args[0]!, commandIn(args)];
   if (words.length === 0) throw syntaxError();
@@ -63,7 +63,7 @@ function run(context: CommandContext, args: Arguments, failure?: Reply): Reply {
   return reply;
 }
 
-export const onceCommand: CommandDefinition = {
+export const onceCommand: BuiltInCommand = {
   name: "ONCE",
   arity: -3,
   // Inside a vote, it would keep for the user a reply that needs the permissions of the panel.

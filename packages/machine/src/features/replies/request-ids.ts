@@ -7,7 +7,8 @@ import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import { packReply, unpackReply } from "../../base/pack-reply.ts";
 import { sized, Unpacker, varint } from "../../base/packing.ts";
 import type { Reply } from "../../base/reply.ts";
-import type { CommandContext, DeadlineKind, RecordKind } from "../../run/module.ts";
+import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
 
 export interface KeptRequest {
   readonly commandHash: ByteString;
@@ -16,12 +17,12 @@ export interface KeptRequest {
 
 export const REQUESTS: RecordKind = { name: "replies.request", hasOwners: true, isForTenants: true };
 
-function keyOf({ owners }: CommandContext, user: string, id: ByteString): ByteString {
+function keyOf({ owners }: KernelContext, user: string, id: ByteString): ByteString {
   const name = owners.continuesOpenCluster(user) ? "" : user;
   return `${sized(utf8(name))}${varint(owners.idOf(name))}${id}`;
 }
 
-export function readRequest(context: CommandContext, user: string, id: ByteString): KeptRequest | undefined {
+export function readRequest(context: KernelContext, user: string, id: ByteString): KeptRequest | undefined {
   const record = context.records(REQUESTS).get(keyOf(context, user, id));
   if (record === undefined) return undefined;
   const from = new Unpacker(record);
@@ -29,7 +30,7 @@ export function readRequest(context: CommandContext, user: string, id: ByteStrin
 }
 
 export function keepRequest(
-  context: CommandContext,
+  context: KernelContext,
   user: string,
   id: ByteString,
   kept: KeptRequest,
@@ -40,6 +41,6 @@ export function keepRequest(
   records.setDeadline(requestEnds.name, key, until, owner);
 }
 
-const forget = (context: CommandContext, { id: key }: Deadline): void => context.records(REQUESTS).delete(key);
+const forget = (context: KernelContext, { id: key }: Deadline): void => context.records(REQUESTS).delete(key);
 
-export const requestEnds: DeadlineKind = { name: "replies.once", run: forget, discard: forget };
+export const requestEnds: BuiltInDeadline = { name: "replies.once", run: forget, discard: forget };

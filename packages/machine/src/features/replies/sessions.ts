@@ -17,7 +17,8 @@ import { errors } from "../../base/errors.ts";
 import { packReply, unpackReply, type VisitValue } from "../../base/pack-reply.ts";
 import { sized, U48_MAX, Unpacker, u48, varint } from "../../base/packing.ts";
 import type { ErrorReply, Reply } from "../../base/reply.ts";
-import type { CommandContext, DeadlineKind, RecordKind } from "../../run/module.ts";
+import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
 
 export interface Session {
   readonly timeoutMs: number;
@@ -53,11 +54,11 @@ const APPLIED = "a";
 const REJECTED = "r";
 
 export class Sessions {
-  readonly #context: CommandContext;
+  readonly #context: KernelContext;
   readonly #sessions: Records;
   readonly #outcomes: Records;
 
-  constructor(context: CommandContext) {
+  constructor(context: KernelContext) {
     this.#context = context;
     this.#sessions = context.records(SESSIONS);
     this.#outcomes = context.records(OUTCOMES);
@@ -206,7 +207,7 @@ function outcomeKey(id: ByteString, sequence: number): ByteString {
   return sized(id) + u48(Math.min(sequence, U48_MAX));
 }
 
-export const sessionChecks: DeadlineKind = {
+export const sessionChecks: BuiltInDeadline = {
   name: "replies.idle",
   run: (context, { id }) => new Sessions(context).closeIfIdle(id),
   discard(context, { id }) {

@@ -7,14 +7,15 @@ import type { Records } from "../../accounts/records.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { packReply, unpackReply } from "../../base/pack-reply.ts";
 import type { Reply } from "../../base/reply.ts";
-import type { CommandContext, DeadlineKind, RecordKind } from "../../run/module.ts";
+import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
 
 const SIGNATURES: RecordKind = { name: "replies.signature" };
 
 export class UsedSignatures {
   readonly #records: Records;
 
-  constructor(context: CommandContext) {
+  constructor(context: KernelContext) {
     this.#records = context.records(SIGNATURES);
   }
 
@@ -30,6 +31,6 @@ export class UsedSignatures {
   }
 }
 
-const forget = (context: CommandContext, { id }: Deadline): void => context.records(SIGNATURES).delete(id);
+const forget = (context: KernelContext, { id }: Deadline): void => context.records(SIGNATURES).delete(id);
 
-export const signatureEnds: DeadlineKind = { name: "replies.signed", run: forget, discard: forget };
+export const signatureEnds: BuiltInDeadline = { name: "replies.signed", run: forget, discard: forget };

@@ -3,13 +3,13 @@
 import { rangedInteger } from "../../base/arguments.ts";
 import { NO_KEYS } from "../../base/command.ts";
 import { integer, OK } from "../../base/reply.ts";
-import type { CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily } from "../../run/kernel-context.ts";
 
 /** With less, each of a hundred members could write only a few commands a second. */
 const BYTES_PER_SECOND_MIN = 64 * 1024;
 const BYTES_PER_SECOND_MAX = 2 ** 40;
 
-export const allowanceCommands: CommandFamily = {
+export const allowanceCommands: BuiltInFamily = {
   name: "allowance",
   title: "Allowance of bytes",
   commands: [

@@ -6,11 +6,11 @@ import { NO_KEYS } from "../../base/command.ts";
 import { TENANT_DATABASE_MAX } from "../../base/database-names.ts";
 import { errors, wrongArity } from "../../base/errors.ts";
 import { array, bulk, integer, OK } from "../../base/reply.ts";
-import { dataBytes } from "../../keys/eviction.ts";
+import { dataBytes } from "../../keys/databases.ts";
 import { EVICTION_POLICIES, type ReadCounts, USES_MAX, useOrder } from "../../keys/key-uses.ts";
-import type { CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily } from "../../run/kernel-context.ts";
 
-export const evictionCommands: CommandFamily = {
+export const evictionCommands: BuiltInFamily = {
   name: "eviction",
   title: "Memory limit",
   commands: [

@@ -7,7 +7,7 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { NO_KEYS } from "../../base/command.ts";
 import { errors } from "../../base/errors.ts";
 import { array, integer, OK } from "../../base/reply.ts";
-import type { CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily } from "../../run/kernel-context.ts";
 
 /** A limit, or 0. */
 export function stepLimitArgument(arg: ByteString): number {
@@ -15,7 +15,7 @@ export function stepLimitArgument(arg: ByteString): number {
   return rangedInteger(arg, STEP_LIMIT_MIN, STEP_LIMIT_MAX, () => errors.stepLimit(STEP_LIMIT_MIN, STEP_LIMIT_MAX));
 }
 
-export const stepLimitCommands: CommandFamily = {
+export const stepLimitCommands: BuiltInFamily = {
   name: "steps",
   title: "Limit of steps",
   isForTenants: true,

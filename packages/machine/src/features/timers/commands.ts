@@ -8,18 +8,19 @@ import { NO_KEYS } from "../../base/command.ts";
 import { locatedWords, withoutLocation } from "../../base/database-names.ts";
 import { errors } from "../../base/errors.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { cancelTimer, listTimers, readTimer, setTimer, TIMERS } from "./timers.ts";
 
 /** The name of a timer's user; undefined if there is no such timer. Throws if the user of the command may not change the timer. */
-function ownerOf(context: CommandContext, name: ByteString): string | undefined {
+function ownerOf(context: KernelContext, name: ByteString): string | undefined {
   const owner = readTimer(context, name)?.owner;
-  if (owner === undefined || context.owners.is(owner, context.user) || context.isAdministrator) return owner?.name;
+  if (owner === undefined || context.owners.is(owner, context.user) || context.access.isAdministrator)
+    return owner?.name;
   throw errors.foreignTimer();
 }
 
 /** Sets a timer. Checks its command now, so that the client gets the error. */
-function startTimer(context: CommandContext, name: ByteString, at: Millis, words: readonly ByteString[]): Reply {
+function startTimer(context: KernelContext, name: ByteString, at: Millis, words: readonly ByteString[]): Reply {
   if (name === "" || name.length > context.config.keyBytesMax) throw errors.timerName(context.config.keyBytesMax);
   context.keys.checkName(name);
   context.check(words);
@@ -37,7 +38,7 @@ function startTimer(context: CommandContext, name: ByteString, at: Millis, words
   return OK;
 }
 
-export const timerCommands: CommandFamily = {
+export const timerCommands: BuiltInFamily = {
   name: "timer",
   title: "Timers",
   isForTenants: true,
@@ -93,7 +94,7 @@ export const timerCommands: CommandFamily = {
         const timer = readTimer(context, name!);
         if (timer === undefined) return NULL;
         // The command can contain any keys and values.
-        if (context.keyFilter !== undefined && !context.owners.is(timer.owner, context.user))
+        if (context.access.keyFilter !== undefined && !context.owners.is(timer.owner, context.user))
           throw errors.foreignTimer();
         const words = Array.from(timer.words, (word) => {
           context.budget.unpack();

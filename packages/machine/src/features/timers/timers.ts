@@ -6,7 +6,8 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { tenantPrefix } from "../../base/database-names.ts";
 import { sized, Unpacker, varint } from "../../base/packing.ts";
 import { payloadBytes } from "../../base/sizes.ts";
-import type { CommandContext, DeadlineKind, RecordKind } from "../../run/module.ts";
+import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
 
 interface Timer {
   readonly at: Millis;
@@ -18,14 +19,14 @@ interface Timer {
 
 export const TIMERS: RecordKind = { name: "timers.timer", hasOwners: true, isForTenants: true };
 
-export function readTimer(context: CommandContext, name: ByteString): Timer | undefined {
+export function readTimer(context: KernelContext, name: ByteString): Timer | undefined {
   const record = context.records(TIMERS).get(name);
   return record === undefined ? undefined : unpackTimer(record);
 }
 
 /** Up to `limit` timers in order of their names, from the one after `after` on. */
 export function listTimers(
-  context: CommandContext,
+  context: KernelContext,
   after: ByteString,
   limit: number,
 ): readonly (readonly [name: ByteString, timer: Timer])[] {
@@ -45,7 +46,7 @@ function* unpackWords(packed: ByteString): Generator<ByteString> {
 }
 
 /** Sets a timer, or replaces the timer with this name. */
-export function setTimer(context: CommandContext, name: ByteString, timer: Timer): void {
+export function setTimer(context: KernelContext, name: ByteString, timer: Timer): void {
   cancelTimer(context, name);
   const [{ at, owner, words }, records] = [timer, context.records(TIMERS)];
   records.put(name, varint(at) + packOwner(owner) + Array.from(words, sized).join(""), owner.id);
@@ -53,7 +54,7 @@ export function setTimer(context: CommandContext, name: ByteString, timer: Timer
 }
 
 /** Removes a timer, and returns it. */
-export function cancelTimer(context: CommandContext, name: ByteString): Timer | undefined {
+export function cancelTimer(context: KernelContext, name: ByteString): Timer | undefined {
   const timer = readTimer(context, name);
   if (timer === undefined) return undefined;
   const records = context.records(TIMERS);
@@ -63,7 +64,7 @@ export function cancelTimer(context: CommandContext, name: ByteString): Timer | 
 }
 
 /** The timer is removed first, so its command can set it again. */
-export const timerRuns: DeadlineKind = {
+export const timerRuns: BuiltInDeadline = {
   name: "timers.run",
   runsCommands: true,
   run(context, { id: name }) {

@@ -6,7 +6,7 @@ import type { Arguments, RuleFacts } from "../../base/command.ts";
 import { CommandError } from "../../base/command-error.ts";
 import { errors, syntaxError } from "../../base/errors.ts";
 import { array, integer, NULL_ARRAY, type Reply } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { tokenArgument } from "../locks/commands.ts";
 import { holds } from "../locks/leases.ts";
 
@@ -42,7 +42,7 @@ function queuedFrom(args: Arguments, position: number): readonly QueuedCommand[]
 /** To read a command of a transaction, and to check it. */
 const QUEUED_STEPS = 2;
 
-function checkQueued(context: CommandContext, commands: readonly QueuedCommand[]): void {
+function checkQueued(context: KernelContext, commands: readonly QueuedCommand[]): void {
   const max = context.config.transactionCommandsMax;
   if (commands.length > max) throw errors.transactionTooLong(max);
   context.budget.step(QUEUED_STEPS * commands.length);
@@ -56,7 +56,7 @@ const EXEC_RULES: RuleFacts = { alias: "exec", categories: () => ["transaction",
 
 const queuedCommands = (args: Arguments): readonly QueuedCommand[] => queuedFrom(args, 1 + 2 * (Number(args[0]) || 0));
 
-function runQueued(context: CommandContext, args: Arguments): Reply {
+function runQueued(context: KernelContext, args: Arguments): Reply {
   const watched = rangedInteger(args[0]!, 0, args.length, errors.watchedCount);
   const first = 1 + 2 * watched;
   if (first > args.length) throw errors.watchedRevisionMissing();
@@ -74,7 +74,7 @@ function runQueued(context: CommandContext, args: Arguments): Reply {
   return array(commands.map((words) => context.call(words)));
 }
 
-export const transactionCommands: CommandFamily = {
+export const transactionCommands: BuiltInFamily = {
   name: "transactions",
   category: "transaction",
   title: "Transactions in one command",
@@ -241,12 +241,12 @@ function readCondition(args: Arguments, at: number): { readonly condition: Condi
 }
 
 /** Otherwise comparisons would reveal a value to a user that may run no command that reads it. */
-function checkMayReadStrings(context: CommandContext): void {
+function checkMayReadStrings(context: KernelContext): void {
   const reader = context.commands.readers.get("string");
-  if (reader !== undefined && !context.permits(reader)) throw errors.noPermission(reader.name.toLowerCase());
+  if (reader !== undefined && !context.access.permits(reader)) throw errors.noPermission(reader.name.toLowerCase());
 }
 
-function conditionHolds(context: CommandContext, condition: Condition): boolean {
+function conditionHolds(context: KernelContext, condition: Condition): boolean {
   const { keys } = context;
   const { key } = condition;
   switch (condition.kind) {
@@ -271,7 +271,7 @@ function compares<T extends string | number>(left: T, operator: string, right: T
   return operator === "<" ? left < right : left > right;
 }
 
-export function runOrAbort(context: CommandContext, words: QueuedCommand): Reply {
+export function runOrAbort(context: KernelContext, words: QueuedCommand): Reply {
   const reply = context.call(words);
   if (reply.kind === "error") throw errors.aborted(word(words[0]), reply);
   return reply;

@@ -11,7 +11,7 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { errors, syntaxError } from "../../base/errors.ts";
 import { array, bulk, bulkOrNull, integer, NULL, OK } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { release } from "../../run/release.ts";
 import { stepLimitArgument } from "../settings/step-limit.ts";
 import { existingTenant } from "./tenant-commands.ts";
@@ -26,7 +26,7 @@ import {
 } from "./trust.ts";
 
 /** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
-function checkAdministered(context: CommandContext, ...versions: readonly (StoredUser | undefined)[]): void {
+function checkAdministered(context: KernelContext, ...versions: readonly (StoredUser | undefined)[]): void {
   const { commands, config } = context;
   // To read all users takes long. Only the first user, or one that administers before or after the change, can matter.
   const matters = versions.some((user) => user !== undefined && mayChangeUsers(user, commands));
@@ -41,7 +41,7 @@ function checkAdministered(context: CommandContext, ...versions: readonly (Store
 }
 
 /** The user before a change; undefined if it is new. Throws if there is no room for a new one. */
-function userBefore({ config, users }: CommandContext, name: ByteString): StoredUser | undefined {
+function userBefore({ config, users }: KernelContext, name: ByteString): StoredUser | undefined {
   const before = users.read(name);
   if (before === undefined && users.names(config.usersMax).length >= config.usersMax)
     throw errors.tooManyUsers(config.usersMax);
@@ -49,7 +49,7 @@ function userBefore({ config, users }: CommandContext, name: ByteString): Stored
 }
 
 /** USER.RULES. The first user leaves the cluster open, as in Redis: the user `default` keeps what all clients could do. */
-function setRules(context: CommandContext, [name = "", ...rules]: Arguments): void {
+function setRules(context: KernelContext, [name = "", ...rules]: Arguments): void {
   const { commands, users } = context;
   checkMayGivePermissions(context);
   checkUserName(name);
@@ -63,7 +63,7 @@ function setRules(context: CommandContext, [name = "", ...rules]: Arguments): vo
   checkAdministered(context, before, user);
 }
 
-function checkNoBelongings(context: CommandContext, user: StoredUser): void {
+function checkNoBelongings(context: KernelContext, user: StoredUser): void {
   const found = context.databases.visit(user.tenant, () =>
     context.commands.modules.flatMap((module) => module.belongingsOf?.(context, user.id) ?? []),
   );
@@ -137,7 +137,7 @@ function checkUserName(name: ByteString): void {
 }
 
 /** Applies changes in order. */
-function changeUser(before: StoredUser, changes: readonly UserChange[], context: CommandContext): StoredUser {
+function changeUser(before: StoredUser, changes: readonly UserChange[], context: KernelContext): StoredUser {
   const { commands } = context;
   let user = before;
   for (const change of changes) {
@@ -223,7 +223,7 @@ const without = (items: readonly ByteString[], item: ByteString): readonly ByteS
 const EXAMPLE_TOKEN = "6b86b273ff34fce19d6b804eff5a3f5747ada4eaa22f1d49c01e52ddb7875b4b";
 const EXAMPLE_HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 
-export const userCommands: CommandFamily = {
+export const userCommands: BuiltInFamily = {
   name: "user",
   title: "Users",
   commands: [

@@ -10,7 +10,7 @@ import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { syntaxError } from "../../base/errors.ts";
 import { U48_MAX } from "../../base/packing.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { release } from "../../run/release.ts";
 import { checkMayGivePermissions } from "./trust.ts";
 
@@ -19,7 +19,7 @@ function checkedName(name: ByteString): ByteString {
   return name;
 }
 
-export function existingTenant({ tenants }: CommandContext, name: ByteString): Tenant {
+export function existingTenant({ tenants }: KernelContext, name: ByteString): Tenant {
   const tenant = tenants.named(checkedName(name));
   if (tenant === undefined) throw accessErrors.noTenant(name);
   return tenant;
@@ -36,7 +36,7 @@ function withQuotas(before: Tenant, args: Arguments): Tenant {
 }
 
 /** Its keys are gone at once; later commits delete its other records. */
-function removeTenant(context: CommandContext, tenant: Tenant): void {
+function removeTenant(context: KernelContext, tenant: Tenant): void {
   context.databases.visit(tenant.database, () => {
     for (const { id } of context.projections.detachJournals()) context.suspensions.remove(SUBJECTS.projection(id));
     context.keys.flush();
@@ -46,7 +46,7 @@ function removeTenant(context: CommandContext, tenant: Tenant): void {
   release(context, tenant.database);
 }
 
-function tenantReply({ tenants }: CommandContext, tenant: Tenant): Reply {
+function tenantReply({ tenants }: KernelContext, tenant: Tenant): Reply {
   const { bytes, keys } = tenants.usageOf(tenant.database);
   const quotas = QUOTAS.map((quota) => [`${quota}-max`, tenant[quota]] as const);
   const fields = [["database", tenant.database], ["keys", keys], ["bytes", bytes], ...quotas] as const;
@@ -55,7 +55,7 @@ function tenantReply({ tenants }: CommandContext, tenant: Tenant): Reply {
 
 const CREATE = { run: "TENANT.SET shop KEYS 100000 BYTES 50000000", reply: "OK" };
 
-export const tenantCommands: CommandFamily = {
+export const tenantCommands: BuiltInFamily = {
   name: "tenant",
   title: "Tenants",
   commands: [

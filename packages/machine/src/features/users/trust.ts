@@ -10,24 +10,24 @@ import { errors, shown } from "../../base/errors.ts";
 import { guardErrors } from "../../base/guard-errors.ts";
 import { array, bulk, integer, type Reply } from "../../base/reply.ts";
 import { presentObservers } from "../../cluster/members.ts";
-import type { CommandContext, CommandDefinition } from "../../run/module.ts";
+import type { BuiltInCommand, KernelContext } from "../../run/kernel-context.ts";
 
 /** A signature does not name its key, so a check may try all of them. */
 const KEYS_MAX = 4;
 
 /** In an open cluster in Byzantine mode, each member could become the first administrator. So only the genesis creates users. */
-export function checkMayGivePermissions({ guard, isByzantine, via }: CommandContext): void {
+export function checkMayGivePermissions({ guard, isByzantine, via }: KernelContext): void {
   if (isByzantine && !guard.isOn && via !== "cluster") throw guardErrors.guardOpenCluster();
 }
 
 /** The replicas that a user can be bound to. A member precedes the learner that will replace it. */
-function seats({ guard, members: { roster } }: CommandContext): readonly Binding[] {
+function seats({ guard, members: { roster } }: KernelContext): readonly Binding[] {
   const replicas = [...roster.members, ...roster.learners, ...presentObservers(roster), ...roster.invitations];
   return replicas.map(({ name, number }) => ({ name, seat: guard.seatOf(number) }));
 }
 
 /** Without those of removed members. */
-function presentBindings(context: CommandContext, { bindings }: Trust): readonly Binding[] {
+function presentBindings(context: KernelContext, { bindings }: Trust): readonly Binding[] {
   if (bindings.length === 0) return bindings;
   const present = new Set(seats(context).map(({ seat }) => seat));
   context.budget.step(present.size);
@@ -36,7 +36,7 @@ function presentBindings(context: CommandContext, { bindings }: Trust): readonly
 
 /** Applies the options of USER.SET in order, and ignores those of other files. Call it before the user is written. */
 export function changeTrust(
-  context: CommandContext,
+  context: KernelContext,
   user: ByteString,
   changes: readonly { readonly kind: string; readonly value?: ByteString }[],
 ): void {
@@ -54,7 +54,7 @@ export function changeTrust(
   context.guard.setTrust(user, { keys, bindings });
 }
 
-export const removeTrust = ({ guard }: CommandContext, user: ByteString): void => guard.setTrust(user, NO_TRUST);
+export const removeTrust = ({ guard }: KernelContext, user: ByteString): void => guard.setTrust(user, NO_TRUST);
 
 function withKey(keys: readonly ByteString[], key: ByteString): readonly ByteString[] {
   if (key.length !== 2 * PUBLIC_KEY_BYTES || !/^[0-9a-f]+$/.test(key)) throw guardErrors.userKey();
@@ -64,7 +64,7 @@ function withKey(keys: readonly ByteString[], key: ByteString): readonly ByteStr
   return [...keys, key];
 }
 
-function withBinding(context: CommandContext, bindings: readonly Binding[], name: ByteString): readonly Binding[] {
+function withBinding(context: KernelContext, bindings: readonly Binding[], name: ByteString): readonly Binding[] {
   const all = seats(context);
   context.budget.step(all.length);
   const binding = all.find((each) => each.name === name);
@@ -73,37 +73,37 @@ function withBinding(context: CommandContext, bindings: readonly Binding[], name
 }
 
 /** The fields of USER.GET; none for a user without keys and members. */
-export function trustFields(context: CommandContext, user: ByteString): readonly (readonly [Reply, Reply])[] {
+export function trustFields(context: KernelContext, user: ByteString): readonly (readonly [Reply, Reply])[] {
   const trust = context.guard.trustOf(user);
   const members = presentBindings(context, trust).map(({ name }) => name);
   const lists = Object.entries({ keys: trust.keys, members }).filter(([, items]) => items.length > 0);
   return lists.map(([field, items]) => [bulk(field), array(items.map(bulk))]);
 }
 
-export const hasKey = ({ guard }: CommandContext, { name }: StoredUser): boolean => guard.trustOf(name).keys.length > 0;
+export const hasKey = ({ guard }: KernelContext, { name }: StoredUser): boolean => guard.trustOf(name).keys.length > 0;
 
-const hasKeyAdministrator = (context: CommandContext, users: readonly StoredUser[]): boolean =>
+const hasKeyAdministrator = (context: KernelContext, users: readonly StoredUser[]): boolean =>
   users.some((user) => hasKey(context, user) && mayChangeUsers(user, context.commands));
 
-const isUnbound = (context: CommandContext, user: StoredUser): boolean =>
+const isUnbound = (context: KernelContext, user: StoredUser): boolean =>
   user.enabled && !hasKey(context, user) && presentBindings(context, context.guard.trustOf(user.name)).length === 0;
 
-function checkAllBound(context: CommandContext, users: readonly StoredUser[]): void {
+function checkAllBound(context: KernelContext, users: readonly StoredUser[]): void {
   const names = users.filter((user) => isUnbound(context, user)).map(({ name }) => name);
   if (names.length > 0) throw guardErrors.guardUnboundUsers(shown(names.join(", ")));
 }
 
 /** Call it after each change of users. Throws if a guarded cluster would have no administrator. */
-export function checkGuard(context: CommandContext, users: readonly StoredUser[]): void {
+export function checkGuard(context: KernelContext, users: readonly StoredUser[]): void {
   if (context.isByzantine && !hasKeyAdministrator(context, users)) throw guardErrors.guardNoAdministrator();
 }
 
 /** Whether the state has users, and none of them could administer a guarded cluster. */
-export const lacksKeyAdministrator = (context: CommandContext): boolean =>
+export const lacksKeyAdministrator = (context: KernelContext): boolean =>
   context.users.revision > 0 && !hasKeyAdministrator(context, context.users.list(context.config.usersMax));
 
 /** A cluster with users enters Byzantine mode only as a guarded one. */
-export function mayEnterByzantineMode(context: CommandContext): boolean {
+export function mayEnterByzantineMode(context: KernelContext): boolean {
   const { config } = context;
   if (context.users.revision === 0) return true;
   const users = context.users.list(config.usersMax);
@@ -111,7 +111,7 @@ export function mayEnterByzantineMode(context: CommandContext): boolean {
 }
 
 /** Throws the reason unless `mayEnterByzantineMode`. */
-export function checkMayEnterByzantineMode(context: CommandContext): void {
+export function checkMayEnterByzantineMode(context: KernelContext): void {
   if (mayEnterByzantineMode(context)) return;
   const { config } = context;
   const users = context.users.list(config.usersMax);
@@ -119,7 +119,7 @@ export function checkMayEnterByzantineMode(context: CommandContext): void {
   checkAllBound(context, users);
 }
 
-export const userGuarded: CommandDefinition = {
+export const userGuarded: BuiltInCommand = {
   name: "USER.GUARDED",
   arity: 1,
   flags: ["readonly", "no-multi", "admin", "when-diverged", "fast"],

@@ -1,8 +1,7 @@
 // When a vote speaks for its panel, and which commands may change a panel. No other file decides either.
 import { OPERATORS_PANEL } from "@quorate/core";
-import type { ByteString } from "../../base/byte-string.ts";
 import { type Authority, USER_AUTHORITY } from "../../base/command.ts";
-import type { CommandContext } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
 import { pollErrors } from "./errors.ts";
 import { isSystemPanel, type Panel, requiredWeight } from "./panels.ts";
 import type { Poll } from "./polls.ts";
@@ -21,22 +20,18 @@ export function authorityOf(poll: Pick<Poll, "revision" | "rule" | "threshold">,
   return { kind: "panel", panel: panel.name, rules: [...granted, ...last] };
 }
 
-/** Whether the running command was attached to a vote that this panel has approved, with its least threshold or more. */
-export function isApprovedBy({ authority }: CommandContext, panel: ByteString): boolean {
-  return authority.kind === "panel" && authority.panel === panel;
-}
-
 /** Throws unless the running command may change the voters of the panel, or remove it. */
-export function checkMayChange(context: CommandContext, panel: Panel): void {
+export function checkMayChange(context: KernelContext, panel: Panel): void {
   if (requiredWeight(panel) > 0 || isSystemPanel(panel.name)) checkApproved(context, panel);
-  else if (!context.owners.is(panel.owner, context.user) && !context.isAdministrator) throw pollErrors.foreignPanel();
+  else if (!context.owners.is(panel.owner, context.user) && !context.access.isAdministrator)
+    throw pollErrors.foreignPanel();
 }
 
 /** Throws unless the running command, which has the category `admin`, may change the permissions of the panel. */
-export function checkMayGrant(context: CommandContext, panel: Panel): void {
+export function checkMayGrant(context: KernelContext, panel: Panel): void {
   if (isSystemPanel(panel.name)) checkApproved(context, panel);
 }
 
-function checkApproved(context: CommandContext, panel: Panel): void {
-  if (!isApprovedBy(context, panel.name)) throw pollErrors.panelNeedsOwnVote(panel.name, requiredWeight(panel));
+function checkApproved(context: KernelContext, panel: Panel): void {
+  if (!context.access.isApprovedBy(panel.name)) throw pollErrors.panelNeedsOwnVote(panel.name, requiredWeight(panel));
 }

@@ -3,7 +3,7 @@ import { NO_USER } from "../../accounts/usage.ts";
 import { word } from "../../base/arguments.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { shown } from "../../base/errors.ts";
-import type { CommandContext } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
 import { decide } from "./decide.ts";
 import { pollErrors } from "./errors.ts";
 import { addTo, agreementKey } from "./layout.ts";
@@ -19,7 +19,7 @@ const HASH_DIGITS = 64;
 
 /** Returns the state of the vote after the ballot. */
 export function castBallot(
-  context: CommandContext,
+  context: KernelContext,
   poll: Poll,
   voter: ByteString,
   value: ByteString,
@@ -48,13 +48,13 @@ export function castBallot(
 }
 
 /** A vote can be open after its deadline, if many deadlines are due at once. */
-export function checkOpen({ time }: CommandContext, { id, state, deadline }: Poll): void {
+export function checkOpen({ time }: KernelContext, { id, state, deadline }: Poll): void {
   if (state !== "open") throw pollErrors.voteClosed(id, state);
   if (time >= deadline) throw pollErrors.voteOverdue(id);
 }
 
 /** The value as the rule compares it. Throws if the rule does not allow it. */
-function choiceOf({ budget }: CommandContext, { rule, length }: Poll, value: ByteString): ByteString {
+function choiceOf({ budget }: KernelContext, { rule, length }: Poll, value: ByteString): ByteString {
   if (rule === "approve") {
     if (!/^(?:yes|no)$/i.test(value)) throw pollErrors.ballotYesOrNo();
     return word(value);
@@ -64,12 +64,7 @@ function choiceOf({ budget }: CommandContext, { rule, length }: Poll, value: Byt
   return value;
 }
 
-function supportAfter(
-  context: CommandContext,
-  { id, rule, support }: Poll,
-  choice: ByteString,
-  weight: number,
-): number {
+function supportAfter(context: KernelContext, { id, rule, support }: Poll, choice: ByteString, weight: number): number {
   if (rule !== "agree") return rule === "median" || choice === "yes" ? support + weight : support;
   const key = agreementKey(id, choice.length < HASH_DIGITS ? choice : hashOf(context, choice));
   return Math.max(support, addTo(context, key, weight));

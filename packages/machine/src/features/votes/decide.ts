@@ -7,7 +7,7 @@ import { shortened } from "../../base/pack-reply.ts";
 import { readU48 } from "../../base/packing.ts";
 import type { ErrorReply } from "../../base/reply.ts";
 import { NO_MEMBER } from "../../cluster/allowances.ts";
-import type { CommandContext, DeadlineKind } from "../../run/module.ts";
+import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
 import { runOrAbort } from "../transactions/commands.ts";
 import { authorityOf } from "./authority.ts";
 import { pollErrors } from "./errors.ts";
@@ -34,7 +34,7 @@ type Verdict = "approved" | "rejected" | "expired";
 const PREPARATION: StepLimit = { steps: MEDIAN_STEPS_MAX, exceeded: pollErrors.voteSteps.reply };
 
 /** `agreed` is the value that has won. If the commit has no room for the work, the deciding ballot is postponed. */
-export function decide(context: CommandContext, poll: Poll, verdict: Verdict, agreed?: ByteString): Ending {
+export function decide(context: KernelContext, poll: Poll, verdict: Verdict, agreed?: ByteString): Ending {
   const { budget } = context;
   const needsMedian = poll.rule === "median" && verdict === "approved";
   const motion = budget.child(PREPARATION, () => readMotion(context, poll.id));
@@ -52,10 +52,10 @@ export function decide(context: CommandContext, poll: Poll, verdict: Verdict, ag
 }
 
 /** The member that logs the last ballot states `start`. A Byzantine one must not choose when the keys of the commands expire. */
-const startOf = ({ start, time }: CommandContext, { deadline }: Poll): Millis =>
+const startOf = ({ start, time }: KernelContext, { deadline }: Poll): Millis =>
   Math.max(time, Math.min(start, deadline));
 
-function runCommands(context: CommandContext, poll: Poll, motion: Motion, verdict: Verdict): ErrorReply | undefined {
+function runCommands(context: KernelContext, poll: Poll, motion: Motion, verdict: Verdict): ErrorReply | undefined {
   const commands = verdict === "approved" ? motion.onApproval : motion.onRejection;
   if (commands.length === 0) return undefined;
   const panel = readPanel(context, poll.panel);
@@ -84,7 +84,7 @@ function runCommands(context: CommandContext, poll: Poll, motion: Motion, verdic
 }
 
 /** A vote gives no user more steps than a command of that user has. No setting lowers the limit of a grant. */
-function limitOf({ config, stepLimits }: CommandContext, user: string, authority: Authority): StepLimit {
+function limitOf({ config, stepLimits }: KernelContext, user: string, authority: Authority): StepLimit {
   const own = stepLimits.ofCommand(user, NO_MEMBER);
   const isGranted = authority.kind === "panel" && authority.rules.length > 0;
   if (!isGranted && own.steps < config.stepsPerVote) return own;
@@ -92,7 +92,7 @@ function limitOf({ config, stepLimits }: CommandContext, user: string, authority
 }
 
 /** The deadline of an open vote decides it. That of a vote that has ended removes it. */
-export const voteEnds: DeadlineKind = {
+export const voteEnds: BuiltInDeadline = {
   name: VOTE_END,
   runsCommands: true,
   run(context, { id }) {

@@ -10,7 +10,8 @@
 //   d id r            result and failure
 import type { ByteString } from "../../base/byte-string.ts";
 import { Unpacker, u48, varint } from "../../base/packing.ts";
-import type { CommandContext, RecordKind } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
 
 const owned = (name: string): RecordKind => ({ name, hasOwners: true, isForTenants: true });
 
@@ -42,7 +43,7 @@ export const numberIn = (record: ByteString | undefined): number =>
   record === undefined ? 0 : new Unpacker(record).varint();
 
 /** Adds to the number in a record, and returns the sum. A record with 0 is deleted. */
-export function addTo(context: CommandContext, key: ByteString, amount: number): number {
+export function addTo(context: KernelContext, key: ByteString, amount: number): number {
   const details = context.records(DETAILS);
   const sum = numberIn(details.get(key)) + amount;
   if (sum > 0) details.put(key, varint(sum));

@@ -1,13 +1,13 @@
 // Panels and their votes.
 
-import type { Module } from "../../run/module.ts";
+import type { BuiltInModule } from "../../run/kernel-context.ts";
 import { voteEnds } from "./decide.ts";
 import { ENTRIES, MOTIONS, OPEN_POLLS, PANELS, POLLS } from "./layout.ts";
 import { panelCommands } from "./panel-commands.ts";
 import { existingPanel, removePanel } from "./panels.ts";
 import { pollCommands } from "./poll-commands.ts";
 
-export const votesModule: Module = {
+export const votesModule: BuiltInModule = {
   name: "votes",
   families: [pollCommands, panelCommands],
   records: [

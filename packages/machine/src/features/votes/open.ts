@@ -6,7 +6,8 @@ import { type ByteString, textOf, utf8 } from "../../base/byte-string.ts";
 import { type Arguments, USER_AUTHORITY } from "../../base/command.ts";
 import { CommandError } from "../../base/command-error.ts";
 import { syntaxError } from "../../base/errors.ts";
-import type { CommandContext, RecordKind } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
 import { type Branches, readBranches } from "../transactions/commands.ts";
 import { authorityOf } from "./authority.ts";
 import { pollErrors } from "./errors.ts";
@@ -78,7 +79,7 @@ export function attachedCommands(args: Arguments): Branches {
 }
 
 /** Returns the id of the new vote. */
-export function openPoll(context: CommandContext, args: Arguments): number {
+export function openPoll(context: KernelContext, args: Arguments): number {
   const { user } = context;
   const [name = "", subject = "", durationMs = ""] = args;
   const deadline = context.start + duration(durationMs);
@@ -124,7 +125,7 @@ export function openPoll(context: CommandContext, args: Arguments): number {
  * A Byzantine member can fill the quotas of every user. So a vote of a panel of the cluster counts for an account instead: its
  * opener together with the member that has logged it.
  */
-function checkQuotas(context: CommandContext, { id, opener, panel }: Poll): void {
+function checkQuotas(context: KernelContext, { id, opener, panel }: Poll): void {
   const { openVotesPerUserMax, votesPerUserMax } = context.config;
   if (isSystemPanel(panel)) {
     const account = counterKey(utf8(`${context.author} ${opener.name}`));
@@ -159,7 +160,7 @@ function lengthOf({ voters }: Panel, { rule, length = "1" }: Options): number {
   return rule === "median" ? rangedInteger(length, 1, max, () => pollErrors.vectorLength(max)) : 0;
 }
 
-function checkGrant(context: CommandContext, { grant, name, total }: Panel, threshold: number): void {
+function checkGrant(context: KernelContext, { grant, name, total }: Panel, threshold: number): void {
   const { user } = context;
   if (grant === undefined) return;
   if (user !== "" && !grant.openers.some((opener) => opener.name === ANY_OPENER || isListed(context, opener, user)))

@@ -3,25 +3,25 @@
 
 import { OPERATORS_PANEL } from "@quorate/core";
 import { NO_USER } from "../../accounts/usage.ts";
-import type { CommandContext } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
 import { ANY_OPENER, createRoster, readPanel, removePanel, writePanel } from "./panels.ts";
 import type { Threshold } from "./threshold.ts";
 
 /** Replaces the panel. `keys` are in hex. Every user may open its votes. */
-export function foundOperators(context: CommandContext, keys: readonly string[], threshold: Threshold): void {
+export function foundOperators(context: KernelContext, keys: readonly string[], threshold: Threshold): void {
   const voters = keys.map((key) => ({ name: `key:${key}`, weight: 1 }));
   const grant = { threshold, openers: [{ name: ANY_OPENER, id: NO_USER }], rules: ["-@all", "+@panel"] };
   const roster = createRoster(context, voters, NO_USER);
   writePanel(context, { name: OPERATORS_PANEL, owner: context.owners.of(""), self: threshold, grant, ...roster });
 }
 
-export function dismissOperators(context: CommandContext): void {
+export function dismissOperators(context: KernelContext): void {
   const panel = readPanel(context, OPERATORS_PANEL);
   if (panel !== undefined) removePanel(context, panel);
 }
 
 /** Call it before the first commit. The first state may be the backup of a cluster with other operators. */
-export function foundFirstOperators(context: CommandContext): void {
+export function foundFirstOperators(context: KernelContext): void {
   const { operators } = context.members.cluster;
   if (operators === undefined) dismissOperators(context);
   else foundOperators(context, operators.keys, String(operators.threshold));

@@ -9,7 +9,7 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { errors, shown, syntaxError } from "../../base/errors.ts";
 import { array, bulk, integer, NULL } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { checkMayGivePermissions } from "../users/trust.ts";
 import { checkMayChange, checkMayGrant } from "./authority.ts";
 import { pollErrors } from "./errors.ts";
@@ -43,7 +43,7 @@ function voterArgument(arg: ByteString): Voter {
   };
 }
 
-function checkNewPanel(context: CommandContext, name: ByteString): void {
+function checkNewPanel(context: KernelContext, name: ByteString): void {
   const { config, user } = context;
   if (!/^[A-Za-z0-9._:@-]{1,64}$/.test(name)) throw pollErrors.panelName();
   if (isSystemPanel(name)) throw pollErrors.panelNameReserved();
@@ -51,7 +51,7 @@ function checkNewPanel(context: CommandContext, name: ByteString): void {
     throw pollErrors.tooManyPanels(config.panelsPerUserMax);
 }
 
-function setPanel(context: CommandContext, [name = "", ...args]: Arguments): number {
+function setPanel(context: KernelContext, [name = "", ...args]: Arguments): number {
   const { user } = context;
   const hasSelf = word(args[0]) === "self";
   const [keyword, ...voters] = args.slice(hasSelf ? 2 : 0);
@@ -70,7 +70,7 @@ function setPanel(context: CommandContext, [name = "", ...args]: Arguments): num
   });
 }
 
-function grantArguments({ budget, commands, owners }: CommandContext, args: Arguments): Grant {
+function grantArguments({ budget, commands, owners }: KernelContext, args: Arguments): Grant {
   let [threshold, selector] = ["", NOTHING];
   const names = new ByteSet();
   for (let at = 0; at < args.length; at++) {
@@ -102,7 +102,7 @@ function grantArguments({ budget, commands, owners }: CommandContext, args: Argu
 const CREATE = { run: "PANEL.SET ops VOTERS ann bob=2", reply: "(integer) 1" };
 const GRANT = { run: "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann +@dangerous", reply: "(integer) 2" };
 
-export const panelCommands: CommandFamily = {
+export const panelCommands: BuiltInFamily = {
   name: "panel",
   title: "Panels",
   isForTenants: true,

@@ -11,7 +11,7 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { errors, shown } from "../../base/errors.ts";
 import { endOf } from "../../base/layout.ts";
 import { packList, sized, Unpacker, varint } from "../../base/packing.ts";
-import type { CommandContext } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
 import { pollErrors } from "./errors.ts";
 import { addTo, counterKey, ENTRIES, numberIn, PANELS, rosterKey, votersPrefix } from "./layout.ts";
 import { type Threshold, weightOf } from "./threshold.ts";
@@ -31,7 +31,7 @@ export interface Voter {
 type Listed = Pick<Owner, "id" | "name">;
 
 /** A later user of the same name does not take the place of a listed one. If no user had the name then, the name alone counts. */
-export const isListed = ({ owners }: CommandContext, listed: Listed, user: string): boolean =>
+export const isListed = ({ owners }: KernelContext, listed: Listed, user: string): boolean =>
   listed.id === NO_USER ? listed.name === user : owners.is(listed, user);
 
 /** The permissions of a panel, and the conditions for its votes. */
@@ -68,24 +68,24 @@ export function requiredWeight({ grant, self, total }: Pick<Panel, "grant" | "se
   return Math.max(weight(self), weight(grant?.threshold));
 }
 
-export function readPanel(context: CommandContext, name: ByteString): Panel | undefined {
+export function readPanel(context: KernelContext, name: ByteString): Panel | undefined {
   const record = context.records(PANELS).get(name);
   return record === undefined ? undefined : unpackPanel(context, name, record);
 }
 
-export function existingPanel(context: CommandContext, name: ByteString): Panel {
+export function existingPanel(context: KernelContext, name: ByteString): Panel {
   const panel = readPanel(context, name);
   if (panel === undefined) throw pollErrors.noPanel(shown(name));
   return panel;
 }
 
-export function listPanels(context: CommandContext, after: ByteString, limit: number): readonly ByteString[] {
+export function listPanels(context: KernelContext, after: ByteString, limit: number): readonly ByteString[] {
   const page = context.records(PANELS).range({ from: `${after}\0`, to: undefined, limit });
   return page.map(([key]) => key);
 }
 
 /** Creates or replaces a panel, and returns its revision. Throws if its voters could not reach its thresholds. */
-export function writePanel(context: CommandContext, panel: Omit<Panel, "revision">): number {
+export function writePanel(context: KernelContext, panel: Omit<Panel, "revision">): number {
   requiredWeight(panel);
   holdRoster(context, panel.roster);
   const before = readPanel(context, panel.name);
@@ -96,13 +96,13 @@ export function writePanel(context: CommandContext, panel: Omit<Panel, "revision
   return revision;
 }
 
-export function removePanel(context: CommandContext, { name, roster }: Panel): void {
+export function removePanel(context: KernelContext, { name, roster }: Panel): void {
   context.records(PANELS).delete(name);
   addTo(context, counterKey("panels"), -1);
   releaseRoster(context, roster);
 }
 
-export function createRoster(context: CommandContext, voters: readonly Voter[], owner: OwnerId): Roster {
+export function createRoster(context: KernelContext, voters: readonly Voter[], owner: OwnerId): Roster {
   if (voters.length === 0 || voters.length > VOTERS_MAX) throw pollErrors.voterCount(VOTERS_MAX);
   const roster = addTo(context, counterKey("roster"), 1);
   let total = 0;
@@ -119,15 +119,15 @@ export function createRoster(context: CommandContext, voters: readonly Voter[], 
   return { roster, voters: voters.length, total };
 }
 
-export function holdRoster(context: CommandContext, roster: number): void {
+export function holdRoster(context: KernelContext, roster: number): void {
   addTo(context, rosterKey(roster), 1);
 }
 
-export function releaseRoster(context: CommandContext, roster: number): void {
+export function releaseRoster(context: KernelContext, roster: number): void {
   if (addTo(context, rosterKey(roster), -1) === 0) context.records(ENTRIES).drop(votersPrefix(roster));
 }
 
-export function voterIn(context: CommandContext, roster: number, name: ByteString): (Voter & Listed) | undefined {
+export function voterIn(context: KernelContext, roster: number, name: ByteString): (Voter & Listed) | undefined {
   const record = context.records(ENTRIES).get(votersPrefix(roster) + name);
   if (record === undefined) return undefined;
   const from = new Unpacker(record);
@@ -135,11 +135,11 @@ export function voterIn(context: CommandContext, roster: number, name: ByteStrin
 }
 
 /** 0 if the roster has no such voter. */
-export const weightIn = (context: CommandContext, roster: number, voter: ByteString): number =>
+export const weightIn = (context: KernelContext, roster: number, voter: ByteString): number =>
   voterIn(context, roster, voter)?.weight ?? 0;
 
 /** In the order of their names. */
-export function votersOf(context: CommandContext, roster: number): readonly Voter[] {
+export function votersOf(context: KernelContext, roster: number): readonly Voter[] {
   const prefix = votersPrefix(roster);
   return context
     .records(ENTRIES)
@@ -154,7 +154,7 @@ function packPanel({ revision, roster, voters, total, owner, self = "", grant }:
   return head + sized(grant.threshold) + [openers, grant.rules].map(packList).join("");
 }
 
-function unpackPanel(context: CommandContext, name: ByteString, record: ByteString): Panel {
+function unpackPanel(context: KernelContext, name: ByteString, record: ByteString): Panel {
   const from = new Unpacker(record);
   const list = (): ByteString[] => {
     const items = from.list();

@@ -6,7 +6,7 @@ import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { syntaxError } from "../../base/errors.ts";
 import { U48_MAX } from "../../base/packing.ts";
 import { array, integer, NULL, NULL_ARRAY, OK, simple } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { castBallot, checkOpen } from "./ballots.ts";
 import { pollErrors } from "./errors.ts";
 import { attachedCommands, openPoll } from "./open.ts";
@@ -16,7 +16,7 @@ import { ballotsReply, pollReply, resultReply, summaryReply } from "./replies.ts
 
 const idArgument = (arg: ByteString): number => rangedInteger(arg, 1, U48_MAX, pollErrors.voteId);
 
-function existingPoll(context: CommandContext, id: ByteString): Poll {
+function existingPoll(context: KernelContext, id: ByteString): Poll {
   const poll = readPoll(context, idArgument(id));
   if (poll === undefined) throw pollErrors.noVote(id);
   return poll;
@@ -39,7 +39,7 @@ const OPEN = { run: "VOTE.OPEN ops release 60000 THEN 3 SET version 2", reply: "
 const FIRST_BALLOT = { run: "VOTE.CAST 1 ann yes", reply: "open" };
 const LAST_BALLOT = { run: "VOTE.CAST 1 bob yes", reply: "approved" };
 
-export const pollCommands: CommandFamily = {
+export const pollCommands: BuiltInFamily = {
   name: "vote",
   title: "Votes",
   isForTenants: true,

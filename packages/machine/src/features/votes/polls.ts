@@ -12,7 +12,7 @@ import { endOf } from "../../base/layout.ts";
 import { packReply, unpackReply } from "../../base/pack-reply.ts";
 import { packList, readU48, sized, Unpacker, u48, varint } from "../../base/packing.ts";
 import type { Reply } from "../../base/reply.ts";
-import type { CommandContext } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
 import {
   accountKey,
   addTo,
@@ -86,13 +86,13 @@ export interface Outcome {
 /** The key of a vote's entries in the change log. */
 export const changeName = (id: number | string): ByteString => `vote:${id}`;
 
-export const nextPollId = (context: CommandContext): number => addTo(context, counterKey("id"), 1);
+export const nextPollId = (context: KernelContext): number => addTo(context, counterKey("id"), 1);
 
 /** A Byzantine member can fill the quotas of every user, and an administrator can drop one. Neither may stop a vote of the operators. */
 const payerOf = ({ opener, panel }: Poll): OwnerId => (isSystemPanel(panel) ? NO_USER : opener.id);
 
 /** `digest` is the hash of the terms that signatures cover. */
-export function addPoll(context: CommandContext, poll: Poll, motion: Motion, digest: ByteString): void {
+export function addPoll(context: KernelContext, poll: Poll, motion: Motion, digest: ByteString): void {
   const { id, deadline, roster } = poll;
   const commands = [motion.onApproval, motion.onRejection].map(packCommands).join("");
   writePoll(context, poll);
@@ -106,7 +106,7 @@ export function addPoll(context: CommandContext, poll: Poll, motion: Motion, dig
 }
 
 /** Ends an open vote, and keeps it for its time. */
-export function closePoll(context: CommandContext, poll: Poll, ending: Ending, start: Millis): void {
+export function closePoll(context: KernelContext, poll: Poll, ending: Ending, start: Millis): void {
   const { id, deadline, keepMs } = poll;
   writePoll(context, { ...poll, state: ending });
   context.records(OPEN_POLLS).delete(u48(id));
@@ -118,7 +118,7 @@ export function closePoll(context: CommandContext, poll: Poll, ending: Ending, s
 }
 
 /** Removes a vote that has ended. The garbage list deletes its ballots in steps. */
-export function removePoll(context: CommandContext, poll: Poll): void {
+export function removePoll(context: KernelContext, poll: Poll): void {
   context.records(POLLS).delete(u48(poll.id));
   context.records(MOTIONS).delete(u48(poll.id));
   context.records(DETAILS).drop(detailsPrefix(poll.id));
@@ -129,7 +129,7 @@ export function removePoll(context: CommandContext, poll: Poll): void {
 }
 
 /** Removes a vote whose deadline was removed. If it is open, it counts as cancelled. */
-export function discardPoll(context: CommandContext, poll: Poll): void {
+export function discardPoll(context: KernelContext, poll: Poll): void {
   if (poll.state === "open") {
     closePoll(context, poll, "cancelled", 0);
     clearDeadline(context, poll, poll.keepMs);
@@ -140,13 +140,13 @@ export function discardPoll(context: CommandContext, poll: Poll): void {
 /** The kind of the deadline of a vote. */
 export const VOTE_END = "votes.end";
 
-const setDeadline = (context: CommandContext, poll: Poll, at: Millis): void =>
+const setDeadline = (context: KernelContext, poll: Poll, at: Millis): void =>
   context.records(POLLS).setDeadline(VOTE_END, u48(poll.id), at, payerOf(poll));
 
-const clearDeadline = (context: CommandContext, poll: Poll, at: Millis): void =>
+const clearDeadline = (context: KernelContext, poll: Poll, at: Millis): void =>
   context.records(POLLS).clearDeadline(VOTE_END, u48(poll.id), at, payerOf(poll));
 
-export function writePoll(context: CommandContext, poll: Poll): void {
+export function writePoll(context: KernelContext, poll: Poll): void {
   const tally = varint(STATES.indexOf(poll.state)) + varint(poll.cast) + varint(poll.support);
   const rule = varint(RULES.indexOf(poll.rule)) + varint(poll.threshold) + varint(poll.total);
   const median = varint(poll.tolerated) + varint(poll.length);
@@ -155,7 +155,7 @@ export function writePoll(context: CommandContext, poll: Poll): void {
   context.records(POLLS).put(u48(poll.id), tally + rule + median + times + origin, payerOf(poll));
 }
 
-export function readPoll(context: CommandContext, id: number): Poll | undefined {
+export function readPoll(context: KernelContext, id: number): Poll | undefined {
   const record = context.records(POLLS).get(u48(id));
   if (record === undefined) return undefined;
   const from = new Unpacker(record);
@@ -179,28 +179,28 @@ export function readPoll(context: CommandContext, id: number): Poll | undefined 
 }
 
 /** Up to `limit` votes with an id below `before`, newest first. */
-export function listPolls(context: CommandContext, onlyOpen: boolean, before: number, limit: number): readonly Poll[] {
+export function listPolls(context: KernelContext, onlyOpen: boolean, before: number, limit: number): readonly Poll[] {
   const page = context
     .records(onlyOpen ? OPEN_POLLS : POLLS)
     .range({ from: "", to: u48(before), reverse: true, limit });
   return page.map(([key]) => readPoll(context, readU48(key, 0))!);
 }
 
-function openMotion(context: CommandContext, id: number): Unpacker {
+function openMotion(context: KernelContext, id: number): Unpacker {
   const record = context.records(MOTIONS).get(u48(id));
   invariant(record !== undefined, "a vote has no subject");
   return new Unpacker(record);
 }
 
-export const readDigest = (context: CommandContext, id: number): ByteString => openMotion(context, id).sized();
+export const readDigest = (context: KernelContext, id: number): ByteString => openMotion(context, id).sized();
 
-export function readSubject(context: CommandContext, id: number): ByteString {
+export function readSubject(context: KernelContext, id: number): ByteString {
   const from = openMotion(context, id);
   from.skipSized();
   return from.sized();
 }
 
-export function readMotion(context: CommandContext, id: number): Motion {
+export function readMotion(context: KernelContext, id: number): Motion {
   const from = openMotion(context, id);
   const commands = (): Arguments[] =>
     Array.from({ length: from.varint() }, () => {
@@ -221,7 +221,7 @@ const packCommands = (commands: readonly Arguments[]): ByteString =>
   varint(commands.length) + commands.map(packList).join("");
 
 export function writeBallot(
-  context: CommandContext,
+  context: KernelContext,
   owner: OwnerId,
   id: number,
   voter: ByteString,
@@ -230,12 +230,12 @@ export function writeBallot(
   context.records(ENTRIES).put(ballotsPrefix(id) + voter, varint(weight) + sized(signature) + value, owner);
 }
 
-export function readBallot(context: CommandContext, id: number, voter: ByteString): Ballot | undefined {
+export function readBallot(context: KernelContext, id: number, voter: ByteString): Ballot | undefined {
   const record = context.records(ENTRIES).get(ballotsPrefix(id) + voter);
   return record === undefined ? undefined : unpackBallot(record);
 }
 
-export function readBallots(context: CommandContext, id: number): readonly Ballot[] {
+export function readBallots(context: KernelContext, id: number): readonly Ballot[] {
   const prefix = ballotsPrefix(id);
   const page = context.records(ENTRIES).range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX });
   return page.map(([, record]) => unpackBallot(record));
@@ -246,12 +246,12 @@ function unpackBallot(record: ByteString): Ballot {
   return { weight: from.varint(), signature: from.sized(), value: from.rest() };
 }
 
-export function writeOutcome(context: CommandContext, id: number, { result, failure }: Outcome): void {
+export function writeOutcome(context: KernelContext, id: number, { result, failure }: Outcome): void {
   const packed = packList(result === undefined ? [] : [result]) + (failure === undefined ? "" : packReply(failure));
   context.records(DETAILS).put(outcomeKey(id), packed);
 }
 
-export function readOutcome(context: CommandContext, id: number): Outcome {
+export function readOutcome(context: KernelContext, id: number): Outcome {
   const from = new Unpacker(context.records(DETAILS).get(outcomeKey(id)) ?? packList([]));
   return { result: from.list()[0], failure: from.done ? undefined : unpackReply(from.rest()) };
 }
@@ -264,7 +264,7 @@ export interface PollCensus {
   readonly ended: Readonly<Record<string, number>>;
 }
 
-export function pollCensus(context: CommandContext): PollCensus {
+export function pollCensus(context: KernelContext): PollCensus {
   const count = (name: string): number => numberIn(context.records(DETAILS).peek(counterKey(name)));
   const ended = Object.fromEntries(STATES.slice(1).map((ending) => [ending, count(ending)]));
   return { panels: count("panels"), open: count("open"), ended };

@@ -2,7 +2,7 @@
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import type { Arguments } from "../../base/command.ts";
 import { array, bulk, bulkOrNull, integer, NULL, type Reply } from "../../base/reply.ts";
-import type { CommandContext } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
 import { type Panel, votersOf } from "./panels.ts";
 import { type Poll, readBallot, readDigest, readMotion, readOutcome, readSubject } from "./polls.ts";
 
@@ -16,7 +16,7 @@ const mapOf = (fields: Fields): Reply => ({
 const wordsOf = (words: readonly ByteString[] = []): Reply => array(words.map(bulk));
 const commandsOf = (commands: readonly Arguments[]): Reply => array(commands.map((words) => wordsOf(words)));
 
-function summaryOf(context: CommandContext, poll: Poll): Fields {
+function summaryOf(context: KernelContext, poll: Poll): Fields {
   const { aheadMs } = context;
   return {
     id: integer(poll.id),
@@ -32,9 +32,9 @@ function summaryOf(context: CommandContext, poll: Poll): Fields {
   };
 }
 
-export const summaryReply = (context: CommandContext, poll: Poll): Reply => mapOf(summaryOf(context, poll));
+export const summaryReply = (context: KernelContext, poll: Poll): Reply => mapOf(summaryOf(context, poll));
 
-export function pollReply(context: CommandContext, poll: Poll): Reply {
+export function pollReply(context: KernelContext, poll: Poll): Reply {
   const { database, onApproval, onRejection } = readMotion(context, poll.id);
   const { result, failure } = readOutcome(context, poll.id);
   return mapOf({
@@ -54,10 +54,10 @@ export function pollReply(context: CommandContext, poll: Poll): Reply {
   });
 }
 
-export const resultReply = (context: CommandContext, poll: Poll): Reply =>
+export const resultReply = (context: KernelContext, poll: Poll): Reply =>
   array([bulk(poll.state), bulkOrNull(readOutcome(context, poll.id).result)]);
 
-export function ballotsReply(context: CommandContext, { id, roster }: Poll): Reply {
+export function ballotsReply(context: KernelContext, { id, roster }: Poll): Reply {
   return array(
     votersOf(context, roster).map(({ name, weight }) => {
       const ballot = readBallot(context, id, name);
@@ -84,5 +84,5 @@ export function panelReply({ revision, owner, voters, total, self, grant }: Pane
   });
 }
 
-export const votersReply = (context: CommandContext, { roster }: Panel): Reply =>
+export const votersReply = (context: KernelContext, { roster }: Panel): Reply =>
   array(votersOf(context, roster).map(({ name, weight }) => array([bulk(name), integer(weight)])));

@@ -9,7 +9,7 @@ import { fromHex, toHex } from "@quorate/core";
 import { SHA256_BYTES_PER_STEP } from "../../accounts/budget.ts";
 import { type ByteString, bytesOf, utf8 } from "../../base/byte-string.ts";
 import type { Arguments } from "../../base/command.ts";
-import type { CommandContext } from "../../run/module.ts";
+import type { KernelContext } from "../../run/kernel-context.ts";
 import { pollErrors } from "./errors.ts";
 import { isListed, voterIn } from "./panels.ts";
 import { type Motion, type Poll, readDigest } from "./polls.ts";
@@ -28,13 +28,13 @@ const netstrings = (fields: readonly Field[]): ByteString =>
   fields.map((field) => `${String(field).length}:${field},`).join("");
 
 /** SHA-256, in hexadecimal. */
-export function hashOf({ budget }: CommandContext, bytes: ByteString): ByteString {
+export function hashOf({ budget }: KernelContext, bytes: ByteString): ByteString {
   budget.step(Math.ceil(bytes.length / SHA256_BYTES_PER_STEP));
   return toHex(sha256(bytesOf(bytes)));
 }
 
 /** The hash of everything to which a voter consents. */
-export function digestOf(context: CommandContext, poll: Poll, motion: Motion): ByteString {
+export function digestOf(context: KernelContext, poll: Poll, motion: Motion): ByteString {
   const { id, panel, revision, opener, rule, threshold, tolerated, length } = poll;
   const commands = (list: readonly Arguments[]): ByteString => netstrings(list.map(netstrings));
   const terms = [
@@ -61,7 +61,7 @@ export const ballotMessage = (cluster: string, digest: ByteString, voter: ByteSt
  * or from a command without a user, which has all permissions.
  */
 export function authenticate(
-  context: CommandContext,
+  context: KernelContext,
   { id, roster }: Poll,
   voter: ByteString,
   value: ByteString,

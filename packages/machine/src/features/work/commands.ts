@@ -8,17 +8,17 @@ import { DeclaredError } from "../../base/command-error.ts";
 import { errors, shown } from "../../base/errors.ts";
 import { array, bulk, bulkOrNull, integer, type Reply } from "../../base/reply.ts";
 import { isJournal } from "../../keys/projections.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { discard } from "../../run/release.ts";
 import { moduleOfProjection } from "../../run/table.ts";
-import { type Hook, hookTask, projectionsWhere } from "../../run/upkeep.ts";
+import { type Hook, hookTask } from "../../run/upkeep.ts";
 
 const numberArgument = (arg: string): number => rangedInteger(arg, 0, 2 ** 47);
 
-const projectionOf = (context: CommandContext, { subject }: Suspension) =>
-  projectionsWhere(context, ({ id }) => SUBJECTS.projection(id) === subject)[0];
+const projectionOf = (context: KernelContext, { subject }: Suspension) =>
+  context.databases.projectionsWhere(({ id }) => SUBJECTS.projection(id) === subject)[0];
 
-function retry(context: CommandContext, suspension: Suspension): void {
+function retry(context: KernelContext, suspension: Suspension): void {
   const { commands } = context;
   const { kind, subject } = suspension;
   const module = commands.modules.find(({ name }) => SUBJECTS.module(name) === subject);
@@ -38,13 +38,13 @@ function retry(context: CommandContext, suspension: Suspension): void {
     });
 }
 
-function drop(context: CommandContext, { kind, number, subject }: Suspension): void {
+function drop(context: KernelContext, { kind, number, subject }: Suspension): void {
   if (!isDeadlineKey(subject)) throw errors.workNotDroppable(number, kind);
   discard(context, deadlineOf(subject));
 }
 
 /** Returns how many of the numbers were suspended. */
-function resume(context: CommandContext, args: Arguments, act: typeof retry): Reply {
+function resume(context: KernelContext, args: Arguments, act: typeof retry): Reply {
   const { suspensions } = context;
   let count = 0;
   for (const arg of args) {
@@ -57,7 +57,7 @@ function resume(context: CommandContext, args: Arguments, act: typeof retry): Re
   return integer(count);
 }
 
-function suspensionReply(context: CommandContext, suspension: Suspension): Reply {
+function suspensionReply(context: KernelContext, suspension: Suspension): Reply {
   const { commit, error, kind, number, subject, tenant } = suspension;
   const name = isDeadlineKey(subject) ? deadlineOf(subject).id : projectionOf(context, suspension)?.name;
   const fields = {
@@ -71,7 +71,7 @@ function suspensionReply(context: CommandContext, suspension: Suspension): Reply
   return { kind: "map", entries: Object.entries(fields).map(([field, value]) => [bulk(field), value]) };
 }
 
-export const workCommands: CommandFamily = {
+export const workCommands: BuiltInFamily = {
   name: "work",
   title: "Suspended work",
   commands: [

@@ -2,7 +2,7 @@
 
 import { UPKEEP_LIMIT } from "../../accounts/budget.ts";
 import { checkDatabase } from "../command-work.ts";
-import type { CommandDefinition } from "../module.ts";
+import type { BuiltInCommand } from "../kernel-context.ts";
 import type { Runner } from "../runner.ts";
 import type { Stage } from "../work.ts";
 
@@ -12,7 +12,7 @@ export const afterLimit: Stage<Runner> = (work, context, next) => {
   if (outcome.kind !== "failed" || !outcome.isOverLimit || work.command?.entry?.afterLimit === undefined)
     return outcome;
   const { entry, words } = work.command;
-  const run: CommandDefinition["run"] = (inner, args) => entry.afterLimit!(inner, args, outcome.reply);
+  const run: BuiltInCommand["run"] = (inner, args) => entry.afterLimit!(inner, args, outcome.reply);
   context.innerReplyBytes = 0;
   // The limit may have ended the command before its checks, so they run again. The steps suffice to hash the largest command.
   return next({

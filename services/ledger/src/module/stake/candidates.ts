@@ -1,7 +1,7 @@
 // Keeps a copy of the contract's candidates, and gives each of them an observer.
 import type { EpochMember, MemberNumber } from "@quorate/core";
 import { type Address, fromHex, toHex } from "@quorate/evm";
-import { presentObservers, putObserver, removeObserver } from "@quorate/machine";
+import { presentObservers } from "@quorate/machine";
 import type { Ledger } from "../ledger.ts";
 import { Contract } from "./contract.ts";
 import { answerOf, CANDIDATES, type Candidate, type Seat, TERM } from "./records.ts";
@@ -22,7 +22,7 @@ export function slashedSeats(ledger: Ledger): readonly Seat[] {
 
 /** The members and the observers. */
 export function replicasOf({ context }: Ledger): readonly EpochMember[] {
-  const { roster } = context.members;
+  const { roster } = context.membership;
   return [...roster.members, ...presentObservers(roster)];
 }
 
@@ -44,13 +44,13 @@ export function placeCandidates(ledger: Ledger): void {
 
 function keptReplica(ledger: Ledger, candidate: Candidate): MemberNumber | undefined {
   const { context } = ledger;
-  const { roster } = context.members;
+  const { roster } = context.membership;
   const { address, isActive, name, replica } = candidate;
   if (replica === undefined || roster.members.some(({ number }) => number === replica)) return replica;
   const observer = presentObservers(roster).find(({ number }) => number === replica);
   if (observer !== undefined && isActive && hasKey(observer, candidate))
-    return observer.address === address ? replica : putObserver(context, { ...observer, address }, replica);
-  if (observer !== undefined) removeObserver(context, name);
+    return observer.address === address ? replica : context.membership.putObserver({ ...observer, address }, replica);
+  if (observer !== undefined) context.membership.removeObserver(name);
   answerOf(replica).set(ledger, undefined);
   return undefined;
 }
@@ -69,9 +69,9 @@ function newReplica(
   if (!isActive) return undefined;
   const rival = replicasOf(ledger).find((replica) => replica.name === name || hasKey(replica, candidate));
   if (rival === undefined) {
-    const number = putObserver(ledger.context, { name, address, publicKey: fromHex(key) });
+    const number = ledger.context.membership.putObserver({ name, address, publicKey: fromHex(key) });
     // A member keeps its number with a new key, and so keeps its users. An observer gets a new number.
-    if (replaced !== undefined) ledger.context.guard.passSeat(replaced, number);
+    if (replaced !== undefined) ledger.context.membership.passSeat(replaced, number);
     return number;
   }
   const hasKeys = hasKey(rival, candidate) && ledger.definition.settings.stake!.attesters[rival.number] === attester;

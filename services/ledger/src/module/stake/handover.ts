@@ -2,7 +2,7 @@
 // header. So each change of the members has a certificate in the state, and no certificate names a committee that never begins.
 import type { EpochMember } from "@quorate/core";
 import { fromHex, type Hex, hashAttestation, hashCommittee, isSupermajority, signerOf, toHex } from "@quorate/evm";
-import { type Arguments, OK, type Reply, rangedInteger, SIGNATURE_STEPS, seatMembers } from "@quorate/machine";
+import { type Arguments, OK, type Reply, rangedInteger, SIGNATURE_STEPS } from "@quorate/machine";
 import { readBlock, readHead } from "../blocks.ts";
 import { hexOf } from "../encoding.ts";
 import { errors } from "../errors.ts";
@@ -98,7 +98,7 @@ export function handOver(ledger: Ledger, next: NextTerm): boolean {
   });
   const stays = (member: EpochMember): boolean =>
     candidates.some((each) => each.replica === member.number && each.isActive && hasKey(member, each));
-  seatMembers(ledger.context, members, fault, stays);
+  ledger.context.membership.seatMembers(members, fault, stays);
   for (const { replica } of TERM.get(ledger).seats)
     if (replicasOf(ledger).every(({ number }) => number !== replica)) answerOf(replica).set(ledger, undefined);
   beginTerm(ledger, term);

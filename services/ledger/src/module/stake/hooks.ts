@@ -30,7 +30,7 @@ export function begin(ledger: Ledger, settings: StakeSettings): void {
   placeCandidates(ledger);
   const contract = new Contract(ledger);
   const weights = contract.weights();
-  const seats = ledger.context.members.roster.members.map(({ number: replica, publicKey, stake }) => {
+  const seats = ledger.context.membership.roster.members.map(({ number: replica, publicKey, stake }) => {
     const { account, address = "" } = CANDIDATES.get(ledger).find((candidate) => candidate.replica === replica) ?? {};
     const weight = `${(account && weights.get(account)) ?? 0}`;
     return { replica, stake, weight, attester: settings.attesters[replica]!, key: toHex(publicKey), address };
@@ -88,9 +88,8 @@ function copy(ledger: Ledger, changes: readonly Change[]): void {
 }
 
 function advance(ledger: Ledger): void {
-  const { level } = ledger.context;
   // A member that leaves could not apply a commit that also raises the level.
-  if (ledger.context.levels.record.level !== level) {
+  if (ledger.context.membership.isLevelRaised) {
     ledger.records.setDeadline(STAKE_DEADLINE, "", 0);
     return;
   }
@@ -100,16 +99,15 @@ function advance(ledger: Ledger): void {
   const { basis, seats } = TERM.get(ledger);
   const wanted = seatsOf(ledger, seats);
   if (areEqual(wanted, seats)) advanceSelection(ledger);
-  else announce(ledger, { seats: wanted, basis, directories: {}, fault: ledger.context.members.roster.fault });
+  else announce(ledger, { seats: wanted, basis, directories: {}, fault: ledger.context.membership.roster.fault });
   raiseLevel(ledger);
   ledger.records.setDeadline(STAKE_DEADLINE, "", endOf(ledger, STAGE.get(ledger)));
 }
 
 /** The owner's level waits until all members support it, and until no selection has chosen replicas that may not. */
 function raiseLevel(ledger: Ledger): void {
-  const { index } = ledger.context;
-  const [{ level }, { epoch, members, start }] = [PARAMETERS.get(ledger), ledger.context.members.roster];
+  const { index, membership } = ledger.context;
+  const [{ level }, { start }] = [PARAMETERS.get(ledger), membership.roster];
   const isCalm = start !== index && STAGE.get(ledger).kind !== "confirming" && NEXT_TERM.find(ledger) === undefined;
-  if (level > ledger.context.level && isCalm && ledger.context.levels.lacking(members, level).length === 0)
-    ledger.context.levels.raise(level, epoch);
+  if (isCalm) membership.raiseLevel(level);
 }

@@ -11,7 +11,6 @@ import {
   type ReceiptProof,
   toHex,
 } from "@quorate/evm";
-import { mayEnterByzantineMode } from "@quorate/machine";
 import type { Accounts } from "../accounts.ts";
 import { readBlock, readTransactions, type StoredBlock } from "../blocks.ts";
 import { hexOf } from "../encoding.ts";
@@ -124,7 +123,7 @@ export function termReport(ledger: Ledger): TermReport {
 }
 
 function alertsOf(ledger: Ledger, { obstacle }: Stage): readonly StakeAlert[] {
-  const { members } = ledger.context.members.roster;
+  const { members } = ledger.context.membership.roster;
   const [total, slashed] = [members.reduce((sum, { stake }) => sum + stake, 0), slashedSeats(ledger)];
   return members.flatMap(({ name, number, stake }) => {
     const kinds: StakeAlert["kind"][] = [];
@@ -147,7 +146,7 @@ export function stakeReport(ledger: Ledger, accounts: Accounts): StakeReport {
   return {
     ...termReport(ledger),
     ...{ contract: VALIDATORS, owner, governor, parameters: PARAMETERS.get(ledger) },
-    awaitsUsers: !ledger.context.isByzantine && !mayEnterByzantineMode(ledger.context),
+    awaitsUsers: !ledger.context.membership.isByzantine && !ledger.context.membership.mayEnterByzantineMode,
     candidates: candidateReports(ledger, contract),
     proposals: summaries.map(proposalReport),
   };

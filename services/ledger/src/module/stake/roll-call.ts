@@ -7,15 +7,7 @@
 // For the same reason, a draw waits for a seed that contains the secret of an honest member.
 import { fromHex as bytesOfHex, type MemberNumber, type Millis, memberStatement } from "@quorate/core";
 import { encodeAbi, fromHex, type Hex, isSupermajority, keccak, toHex } from "@quorate/evm";
-import {
-  type Arguments,
-  mayEnterByzantineMode,
-  OK,
-  prepareDigester,
-  type Reply,
-  rangedInteger,
-  SIGNATURE_STEPS,
-} from "@quorate/machine";
+import { type Arguments, OK, type Reply, rangedInteger } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import type { Ledger } from "../ledger.ts";
 import { replicasOf, slashedSeats } from "./candidates.ts";
@@ -84,10 +76,9 @@ export function ready(ledger: Ledger, args: Arguments): Reply {
     !/^[\da-f]{128}$/.test(signature)
   )
     throw errors.falseSignature();
-  ledger.charge(SIGNATURE_STEPS);
-  const { cluster } = ledger.context.members;
-  const statement = memberStatement(cluster.id, answerStatement(args.slice(0, -1)));
-  if (!cluster.verify(replica.publicKey, statement, bytesOfHex(signature))) throw errors.falseSignature();
+  const { cluster, membership } = ledger.context;
+  const statement = memberStatement(cluster, answerStatement(args.slice(0, -1)));
+  if (!membership.verify(replica.publicKey, statement, bytesOfHex(signature))) throw errors.falseSignature();
   const key = toHex(replica.publicKey);
   const before = lastAnswer(ledger, number, key);
   let secrets = { revealed: before ? revealed : NO_SECRET, commitment, committedIn: stage.call };
@@ -157,7 +148,7 @@ function without(ledger: Ledger, ballot: Ballot, silent: readonly MemberNumber[]
 
 /** Each selected committee is in Byzantine mode. A cluster in crash mode begins to change its digester. */
 function prepareByzantineMode({ context }: Ledger): boolean {
-  return context.isByzantine || (mayEnterByzantineMode(context) && prepareDigester(context, true));
+  return context.membership.isByzantine || context.membership.prepareByzantineMode();
 }
 
 function select(ledger: Ledger, stage: Stage, ballot: Ballot): void {

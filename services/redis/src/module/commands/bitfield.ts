@@ -150,8 +150,8 @@ function bitfield(context: CommandContext, key: ByteString, operations: readonly
   if (length > config.valueBytesMax) throw kernelErrors.stringTooLong();
   const start = operations.reduce((least, { offset }) => Math.min(least, Math.floor(offset / 8)), length);
   const end = Math.min(length, Math.max(start, ...bytesNeeded(operations)));
-  context.budget.readBytes(end - start);
-  context.budget.step(OPERATION_STEPS * operations.length);
+  context.meter.readBytes(end - start);
+  context.meter.step(OPERATION_STEPS * operations.length);
   const before = value.slice(start, end).padEnd(end - start, "\0");
   const bytes = bytesOf(before);
   const window = new Window(bytes, start);

@@ -110,13 +110,13 @@ export const bitCommands: CommandFamily = {
         { run: "BITCOUNT word 1 1", reply: "(integer) 6" },
         { run: "BITCOUNT word 5 30 BIT", reply: "(integer) 17" },
       ],
-      run({ budget, keys }, [key, ...range]) {
+      run({ meter, keys }, [key, ...range]) {
         if (range.length === 1 || range.length > 3) throw syntaxError();
         const [start = 0, end = -1] = range.slice(0, 2).map((arg) => integerArgument(arg));
         checkRange(range);
         const value = keys.readString(key!);
         if (value === undefined) return integer(0);
-        budget.readBytes(value.length);
+        meter.readBytes(value.length);
         if (start < 0 && end < 0 && start > end) return integer(0);
         return integer(countBits(value, bitRange(range, value.length)));
       },
@@ -134,13 +134,13 @@ export const bitCommands: CommandFamily = {
         { run: "BITOP AND both a b", reply: "(integer) 3" },
         { run: "GET both", reply: '"ab\\x00"' },
       ],
-      run({ budget, keys }, [operation, target, ...sources]) {
+      run({ meter, keys }, [operation, target, ...sources]) {
         const name = word(operation);
         const combine = COMBINE.get(name);
         if (combine === undefined && name !== "not") throw syntaxError();
         if (name === "not" && sources.length !== 1) throw errors.bitopNotSources();
         const values = sources.map((source) => keys.readString(source) ?? "");
-        budget.readBytes(values.reduce((bytes, { length }) => bytes + length, 0));
+        meter.readBytes(values.reduce((bytes, { length }) => bytes + length, 0));
         const result =
           combine === undefined
             ? byteString(bytesOf(values[0]!).map((byte) => ~byte))
@@ -164,13 +164,13 @@ export const bitCommands: CommandFamily = {
         { run: "BITPOS flags 0 0 0", reply: "(integer) -1" },
         { run: "BITPOS flags 1 13 -1 BIT", reply: "(integer) -1" },
       ],
-      run({ budget, keys }, [key, wanted, ...range]) {
+      run({ meter, keys }, [key, wanted, ...range]) {
         const bit = integerArgument(wanted!);
         if (bit !== 0 && bit !== 1) throw errors.bitArgument();
         checkRange(range);
         const value = keys.readString(key!);
         if (value === undefined) return integer(bit === 1 ? -1 : 0);
-        budget.readBytes(value.length);
+        meter.readBytes(value.length);
         const within = bitRange(range, value.length);
         const found = findBit(value, within, bit);
         const isOpen = bit === 0 && range.length < 2 && within.count > 0;

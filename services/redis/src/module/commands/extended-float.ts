@@ -1,6 +1,6 @@
 // The 80-bit floating-point numbers of x86, which Redis uses for INCRBYFLOAT and HINCRBYFLOAT: a 64-bit mantissa, and
 // rounding to nearest, ties to even. They are computed with exact integers, so the results are equal on all machines.
-import { type Budget, type ByteString, type DeclaredError, kernelErrors } from "@quorate/machine";
+import { type ByteString, type DeclaredError, kernelErrors, type Meter } from "@quorate/machine";
 
 /** `mantissa * 2 ** exponent`. The mantissa has at most 64 bits. Zero has exponent 0. */
 interface Finite {
@@ -20,7 +20,7 @@ const DIGITS_PER_STEP = 4;
 
 /** Parses a number like `strtold`. Trailing characters are an error. */
 export function parseExtended(
-  budget: Budget,
+  meter: Meter,
   text: ByteString,
   refusal: () => DeclaredError = kernelErrors.notAFloat,
 ): Extended {
@@ -30,7 +30,7 @@ export function parseExtended(
   const decimal = /^([+-]?)([0-9]*)(?:\.([0-9]*))?(?:e([+-]?[0-9]+))?$/i.exec(text);
   // The exact integers have about as many digits as the text and its exponent say.
   const exponent = Number(/[ep][+-]?([0-9]+)$/i.exec(text)?.[1] ?? 0);
-  budget.step(Math.ceil((text.length + Math.min(exponent, 4 * TEXT_MAX)) / DIGITS_PER_STEP));
+  meter.step(Math.ceil((text.length + Math.min(exponent, 4 * TEXT_MAX)) / DIGITS_PER_STEP));
   const value = decimal === null ? parseHex(text) : parseDecimal(decimal);
   if (value === undefined) throw refusal();
   return value;

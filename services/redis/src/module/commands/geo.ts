@@ -219,18 +219,18 @@ const POSITION_STEPS = 4;
 const FOUND_BYTES = 512;
 
 /** The members inside a shape. Stops after `limit` members; 0: no limit. */
-function membersInside({ budget }: CommandContext, set: SortedSet, shape: Shape, limit: number): Found[] {
+function membersInside({ meter }: CommandContext, set: SortedSet, shape: Shape, limit: number): Found[] {
   const found: Found[] = [];
   const { index } = set.collection;
   for (const { min, max } of scoresAround(shape)) {
     const first = index.rank(packScore(min));
     const count = index.rank(packScore(max)) - first;
     for (const { member, score } of set.slice({ first, count })) {
-      budget.step(POSITION_STEPS);
+      meter.step(POSITION_STEPS);
       const position = positionOf(score);
       const distance = distanceInside(shape, position);
       if (distance === undefined) continue;
-      budget.build(FOUND_BYTES);
+      meter.build(FOUND_BYTES);
       found.push({ member, score, position, distance });
       if (limit > 0 && found.length >= limit) return found;
     }

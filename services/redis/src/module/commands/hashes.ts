@@ -272,13 +272,13 @@ export const hashCommands: CommandFamily = {
         { run: "HINCRBYFLOAT tank litres -5.0e3", reply: '"-4989.39999999999999991"' },
       ],
       run(context, [key, field, increment]) {
-        const { budget, keys } = context;
-        const amount = parseExtended(budget, increment!);
+        const { meter, keys } = context;
+        const amount = parseExtended(meter, increment!);
         if (typeof amount === "string") throw errors.notFinite();
         const hash = keys.editCollection(key!, "hash");
         const treeKey = memberKey(field!);
         removeIfExpired(context, hash, treeKey);
-        const before = parseExtended(budget, hash.index.get(treeKey) ?? "0", errors.hashNotAFloat);
+        const before = parseExtended(meter, hash.index.get(treeKey) ?? "0", errors.hashNotAFloat);
         const sum = addExtended(before, amount);
         if (typeof sum === "string") throw errors.incrementNotFinite();
         const value = formatExtended(sum);

@@ -13,6 +13,7 @@ import {
   FIRST_KEY,
   integer,
   OK,
+  SHA1_BYTES_PER_STEP,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 
@@ -194,13 +195,13 @@ function highCorrection(part: number): number {
 }
 
 /** The highest values of the registers of several keys. Missing keys are empty. */
-function merged({ budget, keys }: CommandContext, names: Arguments): Sketch {
+function merged({ meter, keys }: CommandContext, names: Arguments): Sketch {
   const { registers } = emptySketch();
   let isDense = false;
   for (const name of new ByteSet(names)) {
     const value = keys.readString(name);
     if (value === undefined) continue;
-    budget.step(SKETCH_STEPS);
+    meter.step(SKETCH_STEPS);
     const other = unpackSketch(value);
     isDense ||= other.isDense;
     for (let index = 0; index < REGISTERS; index++)
@@ -225,9 +226,12 @@ export const hyperLogLogCommands: CommandFamily = {
         { run: "PFADD visitors bob", reply: "(integer) 0" },
         { run: "PFCOUNT visitors", reply: "(integer) 2" },
       ],
-      run({ budget, keys }, [key, ...elements]) {
-        budget.step(SKETCH_STEPS + ELEMENT_STEPS * elements.length);
-        budget.hash(elements.reduce((bytes, { length }) => bytes + length, 0));
+      run({ meter, keys }, [key, ...elements]) {
+        meter.step(SKETCH_STEPS + ELEMENT_STEPS * elements.length);
+        meter.readBytes(
+          elements.reduce((bytes, { length }) => bytes + length, 0),
+          SHA1_BYTES_PER_STEP,
+        );
         const entry = keys.readAs(key!, "string");
         const sketch = entry === undefined ? emptySketch() : unpackSketch(entry.body);
         let isChanged = entry === undefined;

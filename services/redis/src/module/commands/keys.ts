@@ -12,7 +12,6 @@ import {
   integer,
   integerArgument,
   isLease,
-  isTenant,
   kernelErrors,
   NO_KEYS,
   NULL,
@@ -69,11 +68,9 @@ function flushDatabase({ keys }: CommandContext, args: Arguments): Reply {
   return OK;
 }
 
-function flushAll({ databases, keys, meta }: CommandContext, args: Arguments): Reply {
+function flushAll({ databases }: CommandContext, args: Arguments): Reply {
   checkFlush(args);
-  const others = isTenant(meta.database) ? [] : [...meta.databases.all.keys()];
-  for (const database of others) if (!isTenant(database)) databases.visit(database, () => keys.flush());
-  keys.flush();
+  databases.flushAll();
   return OK;
 }
 
@@ -124,7 +121,7 @@ export const keyCommands: CommandFamily = {
       ],
       run(context, [source, target, ...rest]) {
         const { keys } = context;
-        const current = context.meta.database;
+        const current = context.databases.selected;
         const { replace, database = current } = copyOptions(context, rest);
         if (source === target && database === current) throw errors.sameObject();
         const entry = keys.read(source!);
@@ -153,7 +150,7 @@ export const keyCommands: CommandFamily = {
       run(context, [key, index]) {
         const { keys } = context;
         const database = databaseArgument(context, index!);
-        if (database === context.meta.database) throw errors.sameObject();
+        if (database === context.databases.selected) throw errors.sameObject();
         const entry = keys.read(key!);
         if (entry === undefined) return integer(0);
         if (isLease(entry)) throw wrongType();
@@ -310,8 +307,8 @@ export const keyCommands: CommandFamily = {
         { run: "KEYS t*", reply: '1) "two"' },
       ],
       run(context, [pattern]) {
-        const matches = globOf(pattern!, context.budget);
-        const { keyFilter } = context;
+        const matches = globOf(pattern!, context.meter);
+        const { keyFilter } = context.access;
         const found: Reply[] = [];
         let position = 0;
         do {
@@ -478,7 +475,7 @@ export const keyCommands: CommandFamily = {
         const position = parseCursor(cursor!);
         const { matches, count, type } = parseScanOptions(context, rest);
         if (position > CURSOR_MAX) return array([bulk("0"), array([])]);
-        const { keyFilter } = context;
+        const { keyFilter } = context.access;
         const page = context.keys.scan(position, count);
         const found = page.keys.filter(
           ([key, entry]) =>
@@ -569,7 +566,7 @@ function databaseArgument(context: CommandContext, arg: string): number {
   if (database > INT_MAX || database < -INT_MAX - 1) {
     throw kernelErrors.notBetween(-INT_MAX - 1, INT_MAX);
   }
-  const selected = databaseAt(context.meta.database, database);
+  const selected = databaseAt(context.databases.selected, database);
   if (selected === undefined) throw errors.databaseRange();
   return selected;
 }

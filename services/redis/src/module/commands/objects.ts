@@ -4,17 +4,16 @@ import {
   bulk,
   type CommandContext,
   type CommandDefinition,
+  type HostKeys,
   integer,
   integerArgument,
   type KeyEntry,
-  type Keyspace,
   keyBytes,
   NULL,
   parseInt64,
   type Reply,
   recentUses,
   syntaxError,
-  useOrder,
   word,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
@@ -23,7 +22,7 @@ import { type Subcommand, withSubcommands } from "./subcommands.ts";
 
 const EMBEDDED_BYTES_MAX = 44;
 
-function encodingOf(keys: Keyspace, entry: KeyEntry): string {
+function encodingOf(keys: HostKeys, entry: KeyEntry): string {
   if (entry.trees !== undefined) return collectionEncoding(keys.open(entry));
   if (entry.type !== "string" || entry.body.length > EMBEDDED_BYTES_MAX) return "raw";
   return parseInt64(keys.bodyOf(entry)) === undefined ? "embstr" : "int";
@@ -59,12 +58,12 @@ export const objectCommand: CommandDefinition = {
       bulk(encodingOf(keys, entry)),
     ),
     refcount: describing("OBJECT REFCOUNT key: always 1.", () => integer(1)),
-    freq: describing("OBJECT FREQ key: how often it was used lately.", ({ meta }, { use }) => {
-      if (useOrder(meta) !== "lfu") throw errors.frequencyNotTracked();
-      return integer(logarithmic(recentUses(use, meta.time)));
+    freq: describing("OBJECT FREQ key: how often it was used lately.", ({ keys, time }, { use }) => {
+      if (keys.useOrder !== "lfu") throw errors.frequencyNotTracked();
+      return integer(logarithmic(recentUses(use, time)));
     }),
-    idletime: describing("OBJECT IDLETIME key: seconds since its last use.", ({ now, meta }, { use }) => {
-      if (useOrder(meta) !== "lru") throw errors.idleTimeNotTracked();
+    idletime: describing("OBJECT IDLETIME key: seconds since its last use.", ({ keys, now }, { use }) => {
+      if (keys.useOrder !== "lru") throw errors.idleTimeNotTracked();
       return use === undefined ? NULL : integer(Math.floor((now - use.at) / 1000));
     }),
   }),

@@ -49,7 +49,7 @@ export function parseCursor(arg: string): number {
 }
 
 /** `scanned` is the type of the key; undefined for SCAN. */
-export function parseScanOptions({ budget }: CommandContext, args: Arguments, scanned?: string): ScanOptions {
+export function parseScanOptions({ meter }: CommandContext, args: Arguments, scanned?: string): ScanOptions {
   let matches = (_: string): boolean => true;
   let type: string | undefined;
   let count = 10;
@@ -66,7 +66,7 @@ export function parseScanOptions({ budget }: CommandContext, args: Arguments, sc
     if (option === "count") {
       count = integerArgument(value);
       if (count < 1) throw syntaxError();
-    } else if (option === "match") matches = globOf(value, budget);
+    } else if (option === "match") matches = globOf(value, meter);
     else if (option === "type" && scanned === undefined) type = word(value);
     else throw syntaxError();
   }

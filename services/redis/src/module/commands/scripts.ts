@@ -19,7 +19,7 @@ import {
   NULL,
   OK,
   type Reply,
-  Scripts,
+  SHA1_BYTES_PER_STEP,
   word,
   wrongArity,
 } from "@quorate/machine";
@@ -102,9 +102,9 @@ function evaluate(context: CommandContext, source: ByteString, call: Call): Repl
  * Whether a script with these flags may add data although the state is full. Throws if the state is full and the script needs `allow-oom`
  * or `no-writes` to begin.
  */
-function checkMemory({ meta }: CommandContext, flags: readonly ByteString[]): boolean {
+function checkMemory({ keys }: CommandContext, flags: readonly ByteString[]): boolean {
   const isAllowed = flags.includes("allow-oom");
-  if (meta.isFull !== 0 && !isAllowed && !flags.includes("no-writes")) throw kernelErrors.outOfMemory();
+  if (keys.isFull && !isAllowed && !flags.includes("no-writes")) throw kernelErrors.outOfMemory();
   return isAllowed;
 }
 
@@ -112,9 +112,9 @@ function checkMemory({ meta }: CommandContext, flags: readonly ByteString[]): bo
  * Counts the time to hash a script and to compile it. A replica may have compiled it already, but all have to count the same: so
  * each script is compiled at the cost of the command that brought it.
  */
-function prepare({ budget }: CommandContext, source: ByteString, isKnown: boolean): void {
-  budget.hash(source.length);
-  if (!isKnown) budget.step(Math.ceil(source.length * COMPILE_STEPS));
+function prepare({ meter }: CommandContext, source: ByteString, isKnown: boolean): void {
+  meter.readBytes(source.length, SHA1_BYTES_PER_STEP);
+  if (!isKnown) meter.step(Math.ceil(source.length * COMPILE_STEPS));
 }
 
 function evalCommand(name: "EVAL" | "EVAL_RO", flags: CommandDefinition["flags"]): CommandDefinition {
@@ -135,9 +135,9 @@ function evalCommand(name: "EVAL" | "EVAL_RO", flags: CommandDefinition["flags"]
     ],
     run(context, [source, ...args]) {
       const sha = shaOfScript(source!);
-      prepare(context, source!, new Scripts(context).read(sha) !== undefined);
+      prepare(context, source!, context.scripts.read(sha) !== undefined);
       const reply = evaluate(context, source!, callOf(sha, args, isReadonly));
-      new Scripts(context).remember(sha, source!);
+      context.scripts.remember(sha, source!);
       return reply;
     },
   };
@@ -161,7 +161,7 @@ function evalShaCommand(name: "EVALSHA" | "EVALSHA_RO", flags: CommandDefinition
     run(context, [digest, ...args]) {
       const found = word(digest);
       const call = callOf(found, args, name === "EVALSHA_RO");
-      const source = new Scripts(context).read(found);
+      const source = context.scripts.read(found);
       if (source === undefined) throw errors.noScript();
       return evaluate(context, source, call);
     },
@@ -199,8 +199,8 @@ interface FoundFunction {
 
 function findFunction(context: CommandContext, called: ByteString): FoundFunction | undefined {
   const name = called.toLowerCase();
-  const library = new Scripts(context).libraryOf(name);
-  const source = library && new Scripts(context).library(library);
+  const library = context.scripts.libraryOf(name);
+  const source = library && context.scripts.library(library);
   return source === undefined ? undefined : { source, flags: functionsOf(context, source).get(name)!.flags };
 }
 
@@ -236,7 +236,7 @@ const isFlushOption = (args: Arguments): boolean =>
   args.length === 0 || (args.length === 1 && ["sync", "async"].includes(word(args[0])));
 
 function runScriptCommand(context: CommandContext, [subcommand, ...args]: Arguments): Reply {
-  const scripts = new Scripts(context);
+  const { scripts } = context;
   switch (word(subcommand)) {
     case "load": {
       if (args.length !== 1) throw wrongArity(`script|${subcommand}`);
@@ -248,7 +248,9 @@ function runScriptCommand(context: CommandContext, [subcommand, ...args]: Argume
         if (!(error instanceof LuaSyntaxError)) throw error;
         throw errors.scriptSyntax(error.message);
       }
-      return bulk(scripts.load(args[0]!));
+      const sha = shaOfScript(args[0]!);
+      scripts.load(sha, args[0]!);
+      return bulk(sha);
     }
     case "exists":
       if (args.length === 0) throw wrongArity(`script|${subcommand}`);
@@ -272,7 +274,7 @@ function loadLibrary(context: CommandContext, args: Arguments): Reply {
 function addLibrary(context: CommandContext, source: ByteString, isReplaced: boolean): ByteString {
   prepare(context, source, false);
   const name = libraryNameOf(source);
-  const scripts = new Scripts(context);
+  const { scripts } = context;
   if (!isReplaced && scripts.library(name) !== undefined) throw errors.libraryExists(name);
   const functions = [...functionsOf(context, source, true).keys()];
   const taken = functions.find((each) => (scripts.libraryOf(each) ?? name) !== name);
@@ -288,21 +290,20 @@ const POLICIES = ["flush", "append", "replace"];
 
 function restoreLibraries(context: CommandContext, dump: ByteString, policy: string): void {
   if (!POLICIES.includes(policy)) throw errors.restorePolicy();
-  context.budget.readBytes(dump.length);
+  context.meter.readBytes(dump.length);
   const reader = new DumpReader(unsealed(dump), context);
-  if (policy === "flush") new Scripts(context).removeLibraries();
+  if (policy === "flush") context.scripts.removeLibraries();
   while (!reader.done) {
     if (reader.take(1) !== LIBRARY) throw errors.payloadNotAFunction();
     const source = reader.string();
     const name = libraryNameOf(source);
-    if (policy !== "replace" && new Scripts(context).library(name) !== undefined)
-      throw errors.restoredLibraryExists(name);
+    if (policy !== "replace" && context.scripts.library(name) !== undefined) throw errors.restoredLibraryExists(name);
     addLibrary(context, source, true);
   }
 }
 
 function statistics(context: CommandContext): Reply {
-  const libraries = new Scripts(context).libraries();
+  const libraries = context.scripts.libraries();
   const functions = libraries.reduce((sum, [, source]) => sum + functionsOf(context, source).size, 0);
   const counts: Reply = {
     kind: "map",
@@ -321,7 +322,7 @@ function statistics(context: CommandContext): Reply {
 }
 
 function removeLibrary(context: CommandContext, name: ByteString): boolean {
-  const scripts = new Scripts(context);
+  const { scripts } = context;
   const source = scripts.library(name);
   if (source === undefined) return false;
   scripts.removeLibrary(name, [...functionsOf(context, source).keys()]);
@@ -335,10 +336,10 @@ function listLibraries(context: CommandContext, args: Arguments): Reply {
     if (word(args[at]) === "withcode" && !withCode) withCode = true;
     else if (word(args[at]) === "libraryname" && matches === undefined) {
       if (at + 1 >= args.length) throw errors.libraryPatternMissing();
-      matches = globOf(args[++at]!, context.budget);
+      matches = globOf(args[++at]!, context.meter);
     } else throw errors.functionListArgument(args[at]!);
   }
-  const libraries = new Scripts(context).libraries().filter(([name]) => matches?.(name) !== false);
+  const libraries = context.scripts.libraries().filter(([name]) => matches?.(name) !== false);
   return array(
     libraries.map(([name, source]) => {
       const functions = [...functionsOf(context, source).values()].map(
@@ -373,14 +374,14 @@ function runFunctionCommand(context: CommandContext, [subcommand, ...args]: Argu
     case "flush":
       if (args.length > 1) throw subcommandSyntaxError("FUNCTION", subcommand!);
       if (!isFlushOption(args)) throw errors.functionFlushOption();
-      new Scripts(context).removeLibraries();
+      context.scripts.removeLibraries();
       return OK;
     case "list":
       return listLibraries(context, args);
     case "dump":
       return bulk(
         sealed(
-          new Scripts(context)
+          context.scripts
             .libraries()
             .map(([, source]) => LIBRARY + dumpString(source))
             .join(""),

@@ -67,7 +67,7 @@ type LookUp = (element: ByteString) => ByteString | undefined;
 
 /** Finds the value that a pattern names: `*` stands for the element, `->` precedes a hash field, `#` is the element itself. */
 function lookUpOf(context: CommandContext, pattern: ByteString): LookUp {
-  const { budget, config, keys } = context;
+  const { meter, config, keys } = context;
   if (pattern === "#") return (element) => element;
   const star = pattern.indexOf("*");
   if (star < 0) return () => undefined;
@@ -77,7 +77,7 @@ function lookUpOf(context: CommandContext, pattern: ByteString): LookUp {
   return (element) => {
     const key = before + element + after;
     if (key.length > config.keyBytesMax) return undefined;
-    budget.readBytes(key.length);
+    meter.readBytes(key.length);
     const entry = keys.read(key);
     if (entry?.type !== (field === undefined ? "string" : "hash")) return undefined;
     return field === undefined ? keys.bodyOf(entry) : fieldValue(context, keys.open(entry), field);
@@ -139,7 +139,7 @@ function sortedElements(context: CommandContext, entry: KeyEntry, options: SortO
   const alpha = options.alpha || keepsOrder;
   const weighted = elementsOf(context, entry, { offset: 0, limit: -1, descending: false }).map((element): Weighted => {
     const text = lookUp(element);
-    context.budget.readBytes(1 + element.length + (text?.length ?? 0));
+    context.meter.readBytes(1 + element.length + (text?.length ?? 0));
     return { element, weight: alpha ? text : text === undefined ? 0 : weightOf(text) };
   });
   weighted.sort(descending ? (left, right) => compareWeighted(right, left) : compareWeighted);
@@ -159,7 +159,7 @@ function selectValues(
   let bytes = 0;
   for (const element of elements) {
     for (const lookUp of lookUps) {
-      context.budget.step();
+      context.meter.step();
       const value = lookUp(element);
       bytes += VALUE_BYTES + (value?.length ?? 0);
       if (bytes > replyBytesMax) throw wouldExceed(replyBytesMax);

@@ -14,7 +14,6 @@ import type { Millis } from "@quorate/core";
 import {
   afterPrefix,
   array,
-  type Budget,
   type ByteString,
   bulk,
   type Collection,
@@ -22,6 +21,7 @@ import {
   type CountedIndex,
   integerArgument,
   joined,
+  type Meter,
   NULL_ARRAY,
   type Reply,
   sized,
@@ -83,10 +83,10 @@ export class Stream {
   entriesAdded = 0;
   #nextNumber = 1;
   readonly #collection: Collection;
-  readonly #budget: Budget;
+  readonly #meter: Meter;
 
-  constructor(collection: Collection, budget: Budget) {
-    this.#budget = budget;
+  constructor(collection: Collection, meter: Meter) {
+    this.#meter = meter;
     this.#collection = collection;
     const record = collection.index.get(STATE_KEY);
     if (record === undefined) return;
@@ -138,7 +138,7 @@ export class Stream {
 
   entry(id: StreamId): Entry | undefined {
     const record = this.#entries.get(id);
-    return record === undefined ? undefined : unpackEntry(id, record, this.#budget);
+    return record === undefined ? undefined : unpackEntry(id, record, this.#meter);
   }
 
   has(id: StreamId): boolean {
@@ -153,7 +153,7 @@ export class Stream {
       : this.#entries.rank(start);
     for (const [id, record] of this.#entries.walk(rank, reverse)) {
       if (reverse ? id < start : id > end) return;
-      yield unpackEntry(id, record, this.#budget);
+      yield unpackEntry(id, record, this.#meter);
     }
   }
 
@@ -345,7 +345,7 @@ export class Stream {
   ): Generator<readonly [ByteString, ByteString]> {
     for (const [key, record] of this.#state.walk(this.#state.rank(prefix + start))) {
       if (!key.startsWith(prefix)) return;
-      this.#budget.unpack(values);
+      this.#meter.unpack(values);
       yield [key.slice(prefix.length), record];
     }
   }
@@ -367,10 +367,10 @@ function pendingPrefix(group: Group, consumer?: Consumer): ByteString {
   return membersOf(group) + (consumer === undefined ? "p" : `q${u48(consumer.number)}`);
 }
 
-function unpackEntry(id: StreamId, record: ByteString, budget: Budget): Entry {
+function unpackEntry(id: StreamId, record: ByteString, meter: Meter): Entry {
   const words: ByteString[] = [];
   for (const unpacker = new Unpacker(record); !unpacker.done; ) {
-    budget.unpack();
+    meter.unpack();
     words.push(unpacker.sized());
   }
   return { id, words };
@@ -401,14 +401,14 @@ export function entryCount(arg: ByteString): number {
 }
 
 /** The stream of a key, or undefined if the key is missing. */
-export function readStream({ budget, keys }: CommandContext, key: ByteString): Stream | undefined {
+export function readStream({ meter, keys }: CommandContext, key: ByteString): Stream | undefined {
   const collection = keys.readCollection(key, "stream");
-  return collection === undefined ? undefined : new Stream(collection, budget);
+  return collection === undefined ? undefined : new Stream(collection, meter);
 }
 
 /** The stream of a key, or a new one if the key is missing. */
-export function editStream({ budget, keys }: CommandContext, key: ByteString): Stream {
-  return new Stream(keys.editCollection(key, "stream"), budget);
+export function editStream({ meter, keys }: CommandContext, key: ByteString): Stream {
+  return new Stream(keys.editCollection(key, "stream"), meter);
 }
 
 export function entryReply({ id, words }: Entry): Reply {
@@ -419,14 +419,14 @@ const ENTRY_STEPS = 6;
 
 /** Up to `count` entries; 0: all. Fails as soon as they are too large for a reply. */
 export function takeEntries(
-  { budget, config }: CommandContext,
+  { meter, config }: CommandContext,
   entries: Iterable<Entry>,
   count: number,
 ): readonly Entry[] {
   const taken: Entry[] = [];
   let bytes = 0;
   for (const entry of entries) {
-    budget.step(ENTRY_STEPS);
+    meter.step(ENTRY_STEPS);
     bytes += 3 * VALUE_BYTES;
     for (const { length } of entry.words ?? []) bytes += VALUE_BYTES + length;
     if (bytes > config.replyBytesMax) throw wouldExceed(config.replyBytesMax);

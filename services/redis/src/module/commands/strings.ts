@@ -285,9 +285,9 @@ export const stringCommands: CommandFamily = {
         { run: "INCRBYFLOAT balance 0.1", reply: '"10.6"' },
         { run: "INCRBYFLOAT balance -5.0e3", reply: '"-4989.39999999999999991"' },
       ],
-      run({ keys, budget }, [key, amount]) {
+      run({ keys, meter }, [key, amount]) {
         const entry = keys.readAs(key!, "string");
-        const sum = addExtended(parseExtended(budget, entry?.body ?? "0"), parseExtended(budget, amount!));
+        const sum = addExtended(parseExtended(meter, entry?.body ?? "0"), parseExtended(meter, amount!));
         if (typeof sum === "string") throw errors.incrementNotFinite();
         const value = formatExtended(sum);
         keys.writeString(key!, value, "incrbyfloat", entry?.expireAt);

@@ -61,7 +61,7 @@ export function addMembers(context: CommandContext, [key, ...args]: Arguments, i
   let at = 0;
   for (; at < args.length && OPTIONS.includes(word(args[at])); at++) options[word(args[at]) as AddOption] = true;
   const pairs = parsePairs(args.slice(at), options);
-  context.budget.step(PAIR_STEPS * pairs.length);
+  context.meter.step(PAIR_STEPS * pairs.length);
   if (options.xx && context.keys.readAs(key!, "zset") === undefined) return options.incr ? NULL : integer(0);
   const set = editSortedSet(context, key!);
   const changes = isBulk(pairs.length, set.size) ? new ScoreChanges(set) : undefined;

@@ -12,7 +12,6 @@ import {
   NO_KEYS,
   OK,
   type Projection,
-  projectionsWhere,
   type Reply,
   rangedInteger,
   syntaxError,
@@ -32,7 +31,6 @@ import {
   mayOwn,
   NONE_DEFERRED,
   packFeed,
-  permissionsOf,
   streamOf,
   streamSize,
   updateFeed,
@@ -82,7 +80,7 @@ const journalsOf = ({ projections }: CommandContext): readonly Projection[] =>
 /** The permissions decide as if the stream were an argument. */
 function permitsStream(context: CommandContext, command: string, name: ByteString, access: KeyAccess): boolean {
   const entry = { ...context.find(command)!, keys: { first: 1, last: 1, step: 1 }, rules: { keys: [access] } };
-  return context.permits(entry, [command, streamOf({ name })]);
+  return context.access.permits(entry, [command, streamOf({ name })]);
 }
 
 function existing(context: CommandContext, command: string, name: ByteString, access: KeyAccess): Projection {
@@ -95,10 +93,10 @@ function existing(context: CommandContext, command: string, name: ByteString, ac
 
 /** The feed has the permissions of the user, never those of a panel. */
 function ownership(context: CommandContext, journal: Pick<Projection, "name" | "prefixes">, refuses: boolean) {
-  const { author, user } = context;
-  if (!mayOwn(context, permissionsOf(context, user), journal, refuses))
+  const { access, author } = context;
+  if (!mayOwn(context, access.permissionsOf(access.owner), journal, refuses))
     throw (refuses ? errors.feedRefusalPermission : errors.feedPermission)(streamOf(journal));
-  return { owner: context.owners.of(user), payer: author, stop: "" } as const;
+  return { owner: access.owner, payer: author, stop: "" } as const;
 }
 
 /** The stream exists from the start, so that quotas count it and consumer groups can be created. */
@@ -114,7 +112,7 @@ function removeStream({ keys }: CommandContext, journal: Projection): void {
 
 /** In all databases. */
 export const feedsOfUser = (context: CommandContext, user: number): readonly LocatedProjection[] =>
-  projectionsWhere(context, (each) => each.module === MODULE && feedOf(each).owner.id === user);
+  context.databases.projectionsWhere((each) => each.module === MODULE && feedOf(each).owner.id === user);
 
 export function dropFeedsOfUser(context: CommandContext, user: number): void {
   for (const journal of feedsOfUser(context, user))

@@ -10,7 +10,6 @@ import {
   packList,
   packOwner,
   sized,
-  spareBytes,
   Unpacker,
   unpackOwner,
   varint,
@@ -78,8 +77,8 @@ export function updateFeed(context: CommandContext, journal: Projection, change:
 }
 
 /** A Byzantine member can state any `aheadMs`. A copy must not lose keys early by it, so that mode records log time. */
-export const unixTimeOf = ({ aheadMs, isByzantine }: CommandContext, at: Millis): Millis =>
-  isByzantine ? at : at - aheadMs;
+export const unixTimeOf = ({ aheadMs, membership }: CommandContext, at: Millis): Millis =>
+  membership.isByzantine ? at : at - aheadMs;
 
 export const streamOf = ({ name }: Pick<Projection, "name">): ByteString => FEED_KEYS + name;
 
@@ -90,8 +89,8 @@ export function checkMovable({ projections }: CommandContext, key: ByteString): 
 }
 
 /** The size of the stream, without the changes of this commit. */
-export function streamSize({ headers }: CommandContext, journal: Projection): { size: number; bytes: number } {
-  const entry = headers.get(streamOf(journal));
+export function streamSize({ keys }: CommandContext, journal: Projection): { size: number; bytes: number } {
+  const entry = keys.peek(streamOf(journal));
   return entry?.type === "stream" ? entry.trees!.scores! : { size: 0, bytes: 0 };
 }
 
@@ -115,13 +114,13 @@ export function fullness(
 /** For a feed that refuses. Commands that add no data also leave entries, so quotas and `maxmemory` do not bound a feed by themselves. */
 export function isFull(context: CommandContext, journal: Projection): boolean {
   const noted = context.projections.notesOf(journal).at(-1)?.total ?? 0;
-  return fullness(context, journal) >= 1 || noted >= spareBytes(context);
+  return fullness(context, journal) >= 1 || noted >= context.databases.spareBytes;
 }
 
 /** A feed that refuses writes can stop other users, so its owner must be a writer of the prefix too. */
 export function mayOwn(
   context: CommandContext,
-  permissions: Permissions | undefined,
+  permissions: Pick<Permissions, "denialOf"> | undefined,
   journal: Pick<Projection, "name" | "prefixes">,
   refuses: boolean,
 ): boolean {
@@ -130,16 +129,13 @@ export function mayOwn(
   return permissions?.denialOf(command, [command.name, journal.prefixes[0]!, streamOf(journal)]) === undefined;
 }
 
-export const permissionsOf = ({ users }: CommandContext, user: string): Permissions | undefined =>
-  user === "" ? undefined : users.permissionsOf(user);
-
 /** The permissions that were last found sufficient. A changed user has another object. */
-const permitted = new WeakMap<Feed, Permissions>();
+const permitted = new WeakMap<Feed, object>();
 
 /** Uses no steps, so its cache has no effect on the state. */
 export function isPermitted(context: CommandContext, journal: Projection): boolean {
   const feed = feedOf(journal);
-  const permissions = permissionsOf(context, context.owners.userOf(feed.owner));
+  const permissions = context.access.permissionsOf(feed.owner);
   if (permissions === undefined || permitted.get(feed) === permissions) return true;
   if (!mayOwn(context, permissions, journal, feed.refuses)) return false;
   permitted.set(feed, permissions);

@@ -95,7 +95,7 @@ export class KeyWriter {
     if (entry.type === "stream") {
       // XADD is the only way to create a stream without a consumer group.
       if (from === undefined && tree.size === 0) this.write("XADD", ["MAXLEN", "0", "0-1", "", ""]);
-      this.write("XSETID", [formatId(new Stream(collection, this.#context.budget).lastId)]);
+      this.write("XSETID", [formatId(new Stream(collection, this.#context.meter).lastId)]);
     }
     this.writeExpiry(entry);
     return undefined;

@@ -70,14 +70,14 @@ function isRunning(context: CommandContext, journal: Projection): boolean {
 
 /** Starts the copy of the existing keys. The command copies the first ones, so the feed of a small database is ready at once. */
 export function reset(context: CommandContext, journal: Projection, copies = true): number {
-  const { budget, projections } = context;
+  const { meter, projections } = context;
   updateFeed(context, journal, { copy: START, deferred: NONE_DEFERRED, replacesStream: true });
   let steps = mark(context, journal, RESET);
   if (copies)
     steps += copyKeys(
       context,
       currentJournal(context, journal),
-      Math.min(TURN_STEPS, budget.steps / 4),
+      Math.min(TURN_STEPS, meter.stepsLeft / 4),
       SMALL_KEY_BYTES,
     );
   if (feedOf(currentJournal(context, journal)).copy !== undefined) projections.wake(journal);
@@ -121,7 +121,7 @@ function onChange(context: CommandContext, journal: Projection, change: JournalC
     const part = writePartialChange(writer, change, recorded);
     if (part !== recorded) movePart(context, journal, key, part);
   }
-  if (isRefused && writer.steps > 0 && context.budget.isInCommand) throw errors.feedFull(journal.name);
+  if (isRefused && writer.steps > 0 && change.isOfCommand) throw errors.feedFull(journal.name);
   return writer.steps;
 }
 
@@ -242,14 +242,14 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
   if (feed.stop === "stream-changed") return;
   const entry = keys.read(key);
   const found = entry?.type === "stream" ? keys.open(entry) : undefined;
-  const lastId = found && new Stream(found, context.budget).lastId;
+  const lastId = found && new Stream(found, context.meter).lastId;
   const isOwn = lastId === LOWEST_ID || lastId === idOf(feed.time, feed.count);
   if (entry !== undefined && !isOwn && !feed.replacesStream) {
     updateFeed(context, journal, { stop: "stream-changed" });
     return;
   }
   const collection = isOwn ? found! : keys.newCollection("stream");
-  const stream = new Stream(collection, context.budget);
+  const stream = new Stream(collection, context.meter);
   const [bytesBefore, bytesMax] = [stream.bytes, bytesMaxOf(context, journal)];
   const time = Math.max(feed.time, unixTimeOf(context, context.time));
   let { count, lastReset } = feed;

@@ -70,8 +70,8 @@ export class DumpReader extends ByteReader {
 
   /** Counts elements that the caller is about to read. */
   count(elements = 1): void {
-    this.#context.budget.step(elements);
-    this.#context.budget.build(VALUE_BYTES * elements);
+    this.#context.meter.step(elements);
+    this.#context.meter.build(VALUE_BYTES * elements);
   }
 
   /** A length. Up to 2^53 it is exact. */
@@ -105,8 +105,8 @@ export class DumpReader extends ByteReader {
     const compressed = this.length();
     const size = this.length();
     if (size > Math.min(valueBytesMax, EXPANSION_MAX * compressed)) throw errors.badFormat();
-    this.#context.budget.readBytes(size);
-    this.#context.budget.build(size);
+    this.#context.meter.readBytes(size);
+    this.#context.meter.build(size);
     return decompress(this.take(compressed), size);
   }
 

@@ -19,8 +19,8 @@ const SAME_FIELDS = 2;
 const dumpId = (id: StreamId): ByteString => dumpU64(id.slice(0, 8)) + dumpU64(id.slice(8));
 const readId = (reader: DumpReader): StreamId => reader.u64() + reader.u64();
 
-export function writeStreamDump({ budget, config }: CommandContext, stream: Stream): ByteString {
-  const { builtBytes } = budget;
+export function writeStreamDump({ meter, config }: CommandContext, stream: Stream): ByteString {
+  const { builtBytes } = meter;
   const nodes: ByteString[] = [];
   let bytes = 0;
   let node: Entry[] = [];
@@ -30,7 +30,7 @@ export function writeStreamDump({ budget, config }: CommandContext, stream: Stre
     bytes += nodes.at(-1)!.length;
     if (bytes > config.replyBytesMax) throw wouldExceed(config.replyBytesMax);
     node = [];
-    budget.builtBytes = builtBytes + bytes;
+    meter.builtBytes = builtBytes + bytes;
   };
   for (const entry of stream.range(LOWEST_ID, HIGHEST_ID)) if (node.push(entry) === ENTRIES_PER_NODE) close();
   close();
@@ -87,10 +87,10 @@ function groupDump(stream: Stream, group: Group): ByteString {
 /** Form 2 (Redis 7.0) added the count of all entries ever added. Form 3 (7.2) added when each consumer last received entries. */
 type Form = 1 | 2 | 3;
 
-export function readStreamDump({ budget, keys }: CommandContext, reader: DumpReader, form: Form): Collection {
+export function readStreamDump({ meter, keys }: CommandContext, reader: DumpReader, form: Form): Collection {
   const collection = keys.newCollection("stream");
-  const stream = new Stream(collection, budget);
-  const { builtBytes } = budget;
+  const stream = new Stream(collection, meter);
+  const { builtBytes } = meter;
   for (let left = reader.length(); left > 0; left--) {
     const first = reader.string();
     if (first.length !== ID_BYTES) throw errors.badFormat();
@@ -98,7 +98,7 @@ export function readStreamDump({ budget, keys }: CommandContext, reader: DumpRea
       if (id <= stream.lastId) throw errors.badFormat();
       stream.append(id, words!);
     }
-    budget.builtBytes = builtBytes;
+    meter.builtBytes = builtBytes;
   }
   if (reader.length() !== stream.length) throw errors.badFormat();
   stream.lastId = readId(reader);

@@ -105,7 +105,7 @@ export function writeValue(context: CommandContext, entry: KeyEntry): ByteString
       return all(TYPE.zset2, scoredStrings(new SortedSet(collection)));
     case "stream":
       return (
-        String.fromCharCode(TYPE.streamListpacks2) + writeStreamDump(context, new Stream(collection, context.budget))
+        String.fromCharCode(TYPE.streamListpacks2) + writeStreamDump(context, new Stream(collection, context.meter))
       );
     default:
       throw wrongType();

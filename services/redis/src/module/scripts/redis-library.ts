@@ -18,12 +18,13 @@ import {
   databaseAt,
   type ErrorReply,
   formatDouble,
+  type KnownCommand,
   kernelErrors,
   NO_KEYS,
   OK,
   type Reply,
+  SHA1_BYTES_PER_STEP,
   sha1,
-  type TableEntry,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { SERVER_CATEGORIES } from "../rule-facts.ts";
@@ -127,7 +128,7 @@ export function createRedisLibrary(
       if (args.length !== 1) throw new LibraryError(errors.sha1Arguments.reply());
       const hashed = typeof text === "number" ? textOf(text) : typeof text === "string" ? text : "";
       return charged(() => {
-        running().context.budget.hash(hashed.length);
+        running().context.meter.readBytes(hashed.length, SHA1_BYTES_PER_STEP);
         return sha1(hashed);
       });
     },
@@ -153,7 +154,7 @@ export function createRedisLibrary(
       if (command === undefined) throw new LibraryError(errors.aclCheckCommand.reply());
       const { context } = running();
       const words = args.map((arg) => runtime.scanned(runtime.toText(arg) ?? ""));
-      return charged(() => context.permits(command, words));
+      return charged(() => context.access.permits(command, words));
     },
   });
   table.isReadonly = true;
@@ -170,18 +171,15 @@ function run({ context, isReadonly }: RunningScript, words: readonly ByteString[
   if (!arityFits(command, words.length)) return errors.arityInScript.reply();
   if (isForbidden(command.flags)) return kernelErrors.notFromScript.reply();
   if (isReadonly && !command.flags.includes("readonly")) return errors.writeInReadonlyScript.reply();
-  context.reportScriptCall(words);
-  return context.call(words, command);
+  return context.scripts.call(words);
 }
 
 /** What the rules of a user see of SELECT. The machine has no such command. */
-const SELECT: TableEntry = {
+const SELECT: KnownCommand = {
   name: "SELECT",
   arity: 2,
   flags: ["connection"],
   family: "connection",
-  module: "redis",
-  isBuiltIn: false,
   categories: [],
   isForTenants: true,
   rules: { categories: () => SERVER_CATEGORIES.get("select")! },
@@ -189,16 +187,15 @@ const SELECT: TableEntry = {
   summary: "",
   syntax: "",
   examples: [],
-  run: () => OK,
 };
 
 /** For the rest of the script. */
 function select(context: CommandContext, words: readonly ByteString[]): Reply {
   const [, index, ...rest] = words;
   if (index === undefined || rest.length > 0) return errors.arityInScript.reply();
-  if (!context.permits(SELECT, words)) return kernelErrors.scriptNotPermitted.reply();
+  if (!context.access.permits(SELECT, words)) return kernelErrors.scriptNotPermitted.reply();
   if (!/^-?\d{1,10}$/.test(index)) return kernelErrors.notAnInteger.reply();
-  const database = databaseAt(context.meta.database, Number(index));
+  const database = databaseAt(context.databases.selected, Number(index));
   if (database === undefined) return errors.databaseRange.reply();
   context.databases.select(database);
   return OK;

@@ -64,16 +64,16 @@ const redis = createRedisLibrary(
   () => running!,
   (run) => {
     const { context } = running!;
-    const { budget } = context;
-    const { builtBytes } = budget;
-    budget.step(CALL_STEPS);
+    const { meter } = context;
+    const { builtBytes } = meter;
+    meter.step(CALL_STEPS);
     charge(context);
     try {
       // The script's values and the command's records share one heap.
-      budget.build(SCRIPT_MEMORY_BYTES - engine.runtime.memory);
+      meter.build(SCRIPT_MEMORY_BYTES - engine.runtime.memory);
       return run();
     } finally {
-      budget.builtBytes = builtBytes;
+      meter.builtBytes = builtBytes;
       grant(context);
     }
   },
@@ -111,7 +111,7 @@ export function shaOfScript(source: ByteString): string {
 }
 
 export function runScript(context: CommandContext, source: ByteString, call: Call): Reply {
-  context.useScript(source, shaOfScript);
+  context.scripts.use(source, shaOfScript);
   let script: Script;
   try {
     script = compileScript(source, "user_script");
@@ -131,7 +131,7 @@ export interface RegisteredFunction {
 
 /** Runs a function of a library. */
 export function runFunction(context: CommandContext, library: ByteString, call: Call): Reply {
-  context.useScript(library, shaOfScript);
+  context.scripts.use(library, shaOfScript);
   const script = compileScript(library, "user_function");
   const registration = new Registration();
   const begin = (): LuaValue => {
@@ -153,7 +153,7 @@ const nameOf = (name: ByteString): ByteString => name.toLowerCase();
  * only `redis` outside of its functions, as in Redis.
  */
 export function functionsOf(context: CommandContext, library: ByteString, isNew = false): ByteMap<RegisteredFunction> {
-  context.useScript(library, shaOfScript);
+  context.scripts.use(library, shaOfScript);
   const { functions, library: redis } = new Registration();
   let script: Script;
   try {
@@ -239,10 +239,8 @@ function checkedName(name: ByteString): ByteString {
 }
 
 function run(context: CommandContext, script: Script, call: Call, globals: Record<string, LuaValue>): Reply {
-  const { database } = context.meta;
-  return limited(context, () => {
+  const execute = (): Reply => {
     running = { context, isReadonly: call.isReadonly, protocol: 2 };
-    context.mayExceedMemory = call.mayExceedMemory;
     try {
       const result = engine.run(script, {
         limits: limitsOf(context),
@@ -255,46 +253,44 @@ function run(context: CommandContext, script: Script, call: Call, globals: Recor
       return verbatimReply(failureText(error, script.chunk, call.name));
     } finally {
       running = undefined;
-      context.mayExceedMemory = false;
-      // A script can select another one for itself.
-      context.databases.select(database);
     }
-  });
+  };
+  return limited(context, () => context.scripts.run(call.mayExceedMemory, execute));
 }
 
-const limitsOf = ({ budget }: CommandContext): Limits => ({
-  steps: budget.steps * STEPS_PER_STEP,
+const limitsOf = ({ meter }: CommandContext): Limits => ({
+  steps: meter.stepsLeft * STEPS_PER_STEP,
   memoryBytes: SCRIPT_MEMORY_BYTES,
-  onLong: () => budget.reportLong(),
+  onLong: () => meter.reportLong(),
 });
 
 /** A script and the commands that it calls share the steps of one command. */
 function grant(context: CommandContext): void {
-  granted = context.budget.steps * STEPS_PER_STEP;
+  granted = context.meter.stepsLeft * STEPS_PER_STEP;
   engine.runtime.grant(granted);
 }
 
 const usedSteps = (): number => Math.ceil((granted - engine.runtime.steps) / STEPS_PER_STEP);
 
-function charge({ budget }: CommandContext): void {
-  budget.step(usedSteps());
+function charge({ meter }: CommandContext): void {
+  meter.step(usedSteps());
 }
 
 function limited<Result>(context: CommandContext, run: () => Result, refusal?: () => ErrorReply): Result {
-  const { budget } = context;
-  granted = budget.steps * STEPS_PER_STEP;
+  const { meter } = context;
+  granted = meter.stepsLeft * STEPS_PER_STEP;
   try {
     const result = run();
     charge(context);
     return result;
   } catch (error) {
     // The work counts however the script fails. Otherwise a commit could contain any number of such scripts.
-    if (budget.steps > 0) budget.step(Math.min(budget.steps, usedSteps()));
+    if (meter.stepsLeft > 0) meter.step(Math.min(meter.stepsLeft, usedSteps()));
     if (!(error instanceof LimitError)) throw error;
     if (refusal !== undefined) throw new OverBudget(refusal());
-    throw error.limit === "steps"
-      ? budget.stepsExceeded()
-      : new OverBudget(errors.scriptMemory.reply(SCRIPT_MEMORY_BYTES));
+    // The meter throws the error that names the step limit.
+    if (error.limit === "steps") meter.step(meter.stepsLeft + 1);
+    throw new OverBudget(errors.scriptMemory.reply(SCRIPT_MEMORY_BYTES));
   }
 }
 

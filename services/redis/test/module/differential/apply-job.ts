@@ -1,7 +1,8 @@
 // The work of a child process. It reads a `Job` from one file, applies it to new machines, and writes a line for each step to another.
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
-import { Budget, type Module, packReply, printReply, type Reply } from "@quorate/machine";
+import { type Module, packReply, printReply, type Reply } from "@quorate/machine";
+import { Budget } from "@quorate/machine/internals";
 import { Driver } from "@quorate/test-kit/driver";
 import type { Job, Step } from "./processes.ts";
 
@@ -11,7 +12,7 @@ const SHOWN_BYTES = 2000;
 let stepsLeft: number[] = [];
 const { end } = Budget.prototype;
 Budget.prototype.end = function (this: Budget): void {
-  stepsLeft.push(this.steps);
+  stepsLeft.push(this.stepsLeft);
   end.call(this);
 };
 

@@ -47,9 +47,9 @@ function scanSlice(
 }
 
 /** The command adds the first keys itself, so the next command finds all keys of a small database. */
-export function beginBuild({ author, budget, projections }: CommandContext, index: SearchIndex): void {
+export function beginBuild({ author, meter, projections }: CommandContext, index: SearchIndex): void {
   index.status = { ...index.status, unscanned: u48(0), builder: author + 1 };
-  scanSlice(index, Math.min(projections.stepsPerCommit, budget.steps) / 4, (key, entry) =>
+  scanSlice(index, Math.min(projections.stepsPerCommit, meter.stepsLeft) / 4, (key, entry) =>
     keyBytes(key, entry) > SMALL_KEY_BYTES ? undefined : index.update(key, entry),
   );
   if (index.status.unscanned !== undefined) projections.wake(index.projection);

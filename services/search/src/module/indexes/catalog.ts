@@ -10,7 +10,7 @@ export const projectionsOf = ({ projections }: CommandContext): readonly Project
 
 export function indexNamed(context: CommandContext, name: ByteString): SearchIndex | undefined {
   const all = projectionsOf(context);
-  context.budget.step(all.length >>> 4);
+  context.meter.step(all.length >>> 4);
   const projection = all.find((each) => each.name === name);
   return projection && new SearchIndex(context, projection);
 }
@@ -29,10 +29,7 @@ export function existingIndex(context: CommandContext, name: ByteString): Search
 /** The permissions decide as if the key were an argument, so one selector must allow both the command and the key. */
 function keyTest(context: CommandContext, command: string, index: ByteString, access: KeyAccess) {
   const entry = { ...context.find(command)!, keys: { first: 2, last: 2, step: 1 }, rules: { keys: [access] } };
-  return (key: ByteString): boolean => {
-    context.budget.step(2);
-    return context.permits(entry, [command, index, key]);
-  };
+  return (key: ByteString): boolean => context.access.permits(entry, [command, index, key]);
 }
 
 /** Tests whether the user may read a key with this command. Undefined if the user may read all keys. */

@@ -38,8 +38,8 @@ function checkName({ length }: ByteString): void {
   if (length === 0 || length > NAME_BYTES_MAX) throw errors.nameLength(NAME_BYTES_MAX);
 }
 
-function countParsing({ budget }: CommandContext, args: Arguments): void {
-  budget.step(args.reduce((steps, { length }) => steps + 8 + (length >>> 1), 0));
+function countParsing({ meter }: CommandContext, args: Arguments): void {
+  meter.step(args.reduce((steps, { length }) => steps + 8 + (length >>> 1), 0));
 }
 
 function create(context: CommandContext, args: Arguments): Reply {

@@ -72,7 +72,7 @@ export class SearchIndex {
     this.context = context;
     this.projection = projection;
     this.#records = context.projections.open(projection);
-    this.lists = new Lists(this.#records, context.budget);
+    this.lists = new Lists(this.#records, context.meter);
   }
 
   get definition(): Arguments {
@@ -87,7 +87,7 @@ export class SearchIndex {
   get schema(): Schema {
     if (this.#schema !== undefined) return this.#schema;
     const record = this.#records.get("d")!;
-    this.context.budget.step(DEFINITION_STEPS_PER_BYTE * record.length);
+    this.context.meter.step(DEFINITION_STEPS_PER_BYTE * record.length);
     this.#schema = schemas.get(record);
     if (this.#schema !== undefined) return this.#schema;
     if (cachedBytes + record.length > CACHED_DEFINITION_BYTES) schemas.clear();
@@ -145,7 +145,7 @@ export class SearchIndex {
     let work = 0;
     const step = (count = 1): void => {
       work += count;
-      this.context.budget.step(count);
+      this.context.meter.step(count);
     };
     const source = new Source(this.context, entry, { step });
     const entries = isTooLarge ? failure(key, "size") : entriesOf(this.schema, key, source, { step });
@@ -185,7 +185,7 @@ export class SearchIndex {
     const record = (before && this.#records.get(`e${u48(id)}`)) ?? "";
     const old = unpackEntries(record);
     let work = ENTRY_STEPS + lists.size + old.size + (record.length >>> 7);
-    this.context.budget.step(work - ENTRY_STEPS);
+    this.context.meter.step(work - ENTRY_STEPS);
     const change = (name: ByteString, payload: ByteString | undefined): void => {
       work += ENTRY_STEPS + ((payload?.length ?? 0) >>> 7);
       this.lists.set(name, id, payload);
@@ -227,7 +227,7 @@ export class SearchIndex {
 
   /** The first key that must be read again. */
   get staleKey(): ByteString | undefined {
-    return this.#records.range({ from: "r", to: `r${u48(this.context.meta.time + 1)}`, limit: 1 })[0]?.[1];
+    return this.#records.range({ from: "r", to: `r${u48(this.context.time + 1)}`, limit: 1 })[0]?.[1];
   }
 
   /**
@@ -235,8 +235,8 @@ export class SearchIndex {
    * such fields again. It returns the number of words of each expired or removed document, by id.
    */
   expired(): ReadonlyMap<number, number> {
-    const { keys, meta } = this.context;
-    const future = u48(meta.time + 1);
+    const { keys, time } = this.context;
+    const future = u48(time + 1);
     for (const kind of "rx")
       for (const [name] of this.#records.range({ from: kind + future, to: afterPrefix(kind), limit: 1 }))
         keys.checkDeadline(readU48(name, 1));

@@ -71,11 +71,11 @@ export class Source {
   /** The log time at which the next field expires; 0: none. */
   get nextFieldExpiry(): number {
     const expiries = this.#hash?.expiries;
-    return expiries?.at(expiries.countDue(this.#context.meta.time)) ?? 0;
+    return expiries?.at(expiries.countDue(this.#context.time)) ?? 0;
   }
 
   #hasExpired(field: ByteString): boolean {
     const at = this.#hash!.expiries?.get(field) ?? 0;
-    return at !== 0 && at <= this.#context.meta.time;
+    return at !== 0 && at <= this.#context.time;
   }
 }

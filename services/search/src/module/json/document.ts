@@ -10,8 +10,8 @@ export function pathArgument(steps: Steps, text: ByteString): Path {
   return parsePath(text);
 }
 
-export const replyText = ({ budget, config }: CommandContext, value: Json, format?: Format): ByteString =>
-  printJson(value, { steps: budget, bytesMax: config.replyBytesMax }, format);
+export const replyText = ({ meter, config }: CommandContext, value: Json, format?: Format): ByteString =>
+  printJson(value, { steps: meter, bytesMax: config.replyBytesMax }, format);
 
 export class Document {
   readonly #context: CommandContext;
@@ -39,7 +39,7 @@ export class Document {
   }
 
   get root(): Json {
-    if (this.#root === undefined) this.#root = parseJson(this.#text, this.#context.budget);
+    if (this.#root === undefined) this.#root = parseJson(this.#text, this.#context.meter);
     return this.#root;
   }
 
@@ -48,7 +48,7 @@ export class Document {
   }
 
   select({ segments }: Pick<Path, "segments">): Match[] {
-    return select(this.root, segments, this.#context.budget);
+    return select(this.root, segments, this.#context.meter);
   }
 
   /** The missing members that a path names, as matches with the value null. Only the last segment of the path may be missing. */
@@ -70,11 +70,11 @@ export class Document {
 
   /** Removes values below the root. Returns their number, without those inside another one. */
   remove(matches: readonly Match[]): number {
-    const { budget } = this.#context;
+    const { meter } = this.#context;
     const removed = new Map<Container, ByteSet>();
     const isRemoved = ({ parent, key }: Match) => removed.get(parent?.value as Container)?.has(String(key)) === true;
     const distinct = matches.filter((match) => {
-      budget.step(4);
+      meter.step(4);
       const container = match.parent!.value as Container;
       if (isRemoved(match)) return false;
       removed.set(container, removed.get(container) ?? new ByteSet());
@@ -91,7 +91,7 @@ export class Document {
     }
     return distinct.filter((match) => {
       for (let outer = match.parent; outer !== undefined; outer = outer.parent) {
-        budget.step();
+        meter.step();
         if (isRemoved(outer)) return false;
       }
       return true;
@@ -100,8 +100,8 @@ export class Document {
 
   /** The key keeps its expiry. */
   save(event: string): void {
-    const { budget, config, keys } = this.#context;
-    const body = printJson(this.root, { steps: budget, bytesMax: config.valueBytesMax, isStored: true });
+    const { meter, config, keys } = this.#context;
+    const body = printJson(this.root, { steps: meter, bytesMax: config.valueBytesMax, isStored: true });
     keys.write(this.#key, { type: DOCUMENT, body, trees: undefined, expireAt: this.#expireAt }, event);
   }
 }

@@ -58,14 +58,14 @@ function resultsOf<Value extends Json, Result>(
   [key, pathText = "."]: Arguments,
   { type, event, allowsNoKey, allowsNoPath, apply }: Operation<Value, Result>,
 ): Results<Result> {
-  const path = pathArgument(context.budget, pathText);
+  const path = pathArgument(context.meter, pathText);
   const document = Document.read(context, key!);
   if (document === undefined) {
     if (allowsNoKey ?? (event === undefined && path.isLegacy)) return { one: undefined };
     throw errors.noKey();
   }
   const matches = document.select(path).slice(0, path.isLegacy && event === undefined ? 1 : undefined);
-  context.budget.step(RESULT_STEPS * matches.length);
+  context.meter.step(RESULT_STEPS * matches.length);
   const all = matches.map((match) =>
     type.has(match.value) ? apply(match.value, (next) => document.replace(match, next)) : undefined,
   );
@@ -93,7 +93,7 @@ function parsedAs<Value extends Json>(type: Type<Value>, text: ByteString, steps
 }
 
 function calculate(context: CommandContext, args: Arguments, event: "json.numincrby" | "json.nummultby"): Reply {
-  const operand = parsedAs(NUMBER, args[2]!, context.budget);
+  const operand = parsedAs(NUMBER, args[2]!, context.meter);
   const isSum = event === "json.numincrby";
   const results = resultsOf(context, args, {
     type: NUMBER,
@@ -108,20 +108,20 @@ function calculate(context: CommandContext, args: Arguments, event: "json.numinc
     },
   });
   const numbers = ("all" in results ? results.all : [results.one]).map((result) => result ?? null);
-  const replies = numbers.map((each) => (typeof each === "number" ? double(each) : respOf(each, context.budget)));
+  const replies = numbers.map((each) => (typeof each === "number" ? double(each) : respOf(each, context.meter)));
   return dual(bulk(replyText(context, "all" in results ? numbers : numbers[0]!)), array(replies));
 }
 
 function insert(context: CommandContext, args: Arguments, event: string, index: number | undefined): Reply {
-  const { budget } = context;
-  const values = args.slice(index === undefined ? 2 : 3).map((text) => parseJson(text, budget));
+  const { meter } = context;
+  const values = args.slice(index === undefined ? 2 : 3).map((text) => parseJson(text, meter));
   return run(context, args, {
     type: ARRAY,
     event,
     apply(items) {
       const at = index === undefined ? items.length : index < 0 ? index + items.length : index;
       if (at < 0 || at > items.length) throw errors.arrayIndex();
-      budget.step(values.length + items.length - at);
+      meter.step(values.length + items.length - at);
       for (const item of values.concat(items.splice(at))) items.push(item);
       return integer(items.length);
     },
@@ -129,7 +129,7 @@ function insert(context: CommandContext, args: Arguments, event: string, index: 
 }
 
 function clear(context: CommandContext, [key, pathText = "$"]: Arguments): Reply {
-  const path = pathArgument(context.budget, pathText);
+  const path = pathArgument(context.meter, pathText);
   const document = Document.read(context, key!);
   if (document === undefined) throw errors.noKey();
   const cleared = document.select(path).filter((match) => {
@@ -173,7 +173,7 @@ export const typedCommands: readonly CommandDefinition[] = [
       run(context, atMost(2, args), {
         type: ANY,
         allowsNoKey: true,
-        apply: (value) => respOf(value, context.budget),
+        apply: (value) => respOf(value, context.meter),
       }),
   }),
   define({
@@ -234,13 +234,13 @@ export const typedCommands: readonly CommandDefinition[] = [
     summary: "Appends a JSON string to strings, and returns their lengths in bytes.",
     examples: [SET_USER, ['JSON.STRAPPEND user $.name "\\" L.\\""', "1) (integer) 6"]],
     run(context, args) {
-      const { budget } = context;
-      const suffix = parsedAs(STRING, atMost(3, args).at(-1)!, budget);
+      const { meter } = context;
+      const suffix = parsedAs(STRING, atMost(3, args).at(-1)!, meter);
       return run(context, args.slice(0, -1), {
         type: STRING,
         event: "json.strappend",
         apply(value, replace) {
-          stepBytes(budget, suffix.length);
+          stepBytes(meter, suffix.length);
           replace(value + suffix);
           return integer(value.length + suffix.length);
         },
@@ -277,16 +277,16 @@ export const typedCommands: readonly CommandDefinition[] = [
     summary: "Returns the first index of a value in each array, or -1. `stop` is not included; 0 stands for the end.",
     examples: [SET_USER, ['JSON.ARRINDEX user $.tags "\\"b\\""', "1) (integer) 1"]],
     run(context, args) {
-      const { budget } = context;
+      const { meter } = context;
       const [, , text, start = "0", stop = "0"] = atMost(5, args);
-      const [wanted, first, last] = [parseJson(text!, budget), integerArgument(start), integerArgument(stop) - 1];
+      const [wanted, first, last] = [parseJson(text!, meter), integerArgument(start), integerArgument(stop) - 1];
       return run(context, args, {
         type: ARRAY,
         allowsNoKey: false,
         apply(items) {
           const range = positionRange(first, last, items.length);
           for (let at = range.first; at < range.first + range.count; at++)
-            if (isEqual(items[at]!, wanted, budget)) return integer(at);
+            if (isEqual(items[at]!, wanted, meter)) return integer(at);
           return integer(-1);
         },
       });
@@ -311,7 +311,7 @@ export const typedCommands: readonly CommandDefinition[] = [
         type: ARRAY,
         event: "json.arrpop",
         apply(items) {
-          stepNumbers(context.budget, items.length);
+          stepNumbers(context.meter, items.length);
           const [item] = items.splice(Math.min(index, items.length - 1), 1);
           return item === undefined ? NULL : bulk(replyText(context, item));
         },
@@ -330,7 +330,7 @@ export const typedCommands: readonly CommandDefinition[] = [
         type: ARRAY,
         event: "json.arrtrim",
         apply(items) {
-          stepNumbers(context.budget, items.length);
+          stepNumbers(context.meter, items.length);
           const { first, count } = positionRange(start, stop, items.length);
           items.copyWithin(0, first).length = count;
           return integer(count);
@@ -348,7 +348,7 @@ export const typedCommands: readonly CommandDefinition[] = [
         type: OBJECT,
         allowsNoPath: true,
         apply(members) {
-          context.budget.step(2 * members.size);
+          context.meter.step(2 * members.size);
           return array(Array.from(members.keys(), bulk));
         },
       }),

@@ -29,8 +29,8 @@ export const SET_USER = ['JSON.SET user $ {"name":"Ada","visits":1,"tags":["a","
 
 /** Returns false if the path selects nothing that the condition allows. */
 function set(context: CommandContext, [key, pathText, text]: Arguments, condition?: "NX" | "XX"): boolean {
-  const { budget } = context;
-  const [path, value] = [pathArgument(budget, pathText!), parseJson(text!, budget)];
+  const { meter } = context;
+  const [path, value] = [pathArgument(meter, pathText!), parseJson(text!, meter)];
   const before = Document.read(context, key!);
   const document = before ?? new Document(context, key!);
   if (path.segments.length === 0) {
@@ -72,15 +72,15 @@ function merged(target: Json | undefined, patch: Json, steps: Steps): Json {
 }
 
 function merge(context: CommandContext, [key, pathText, text]: Arguments): Reply {
-  const { budget } = context;
-  const [path, patch] = [pathArgument(budget, pathText!), parseJson(text!, budget)];
+  const { meter } = context;
+  const [path, patch] = [pathArgument(meter, pathText!), parseJson(text!, meter)];
   const isRoot = path.segments.length === 0;
   const document = Document.read(context, key!) ?? (isRoot ? new Document(context, key!) : undefined);
   if (document === undefined) throw errors.notAtRoot();
   const [matches, vacancies] = [document.select(path), document.vacancies(path)];
   if (matches.length + vacancies.length === 0) return NULL;
   if (patch === null && !isRoot) document.remove(matches);
-  else for (const match of matches.concat(vacancies)) document.replace(match, merged(match.value, patch, budget));
+  else for (const match of matches.concat(vacancies)) document.replace(match, merged(match.value, patch, meter));
   document.save("json.merge");
   return OK;
 }
@@ -97,7 +97,7 @@ function get(context: CommandContext, args: Arguments): Reply {
   let format: Format = COMPACT;
   while (!options.isDone) {
     const option = options.takeOne(["INDENT", "NEWLINE", "SPACE", "NOESCAPE"]);
-    if (option === undefined) paths.push(pathArgument(context.budget, options.text("<path>")));
+    if (option === undefined) paths.push(pathArgument(context.meter, options.text("<path>")));
     else if (option !== "NOESCAPE") format = { ...format, [option.toLowerCase()]: options.text("<string>") };
   }
   const document = Document.read(context, args[0]!);
@@ -117,7 +117,7 @@ function get(context: CommandContext, args: Arguments): Reply {
 
 function remove(context: CommandContext, [key, pathText = "$", ...rest]: Arguments): Reply {
   if (rest.length > 0) throw wrongArity("JSON.DEL");
-  const path = pathArgument(context.budget, pathText);
+  const path = pathArgument(context.meter, pathText);
   const document = Document.read(context, key!);
   if (document === undefined) return integer(0);
   if (path.segments.length === 0) {
@@ -208,7 +208,7 @@ export const wholeCommands: readonly CommandDefinition[] = [
     summary: "Returns the values of a path in each key, or null if the key is no document.",
     examples: [SET_USER, ["JSON.MGET user missing $.visits", '1) "[1]"\n2) (nil)']],
     run(context, args) {
-      const path = pathArgument(context.budget, args.at(-1)!);
+      const path = pathArgument(context.meter, args.at(-1)!);
       return array(args.slice(0, -1).map((key) => bulkOrNull(textAt(context, key, path))));
     },
   }),

@@ -70,7 +70,7 @@ export function readReducer(context: CommandContext, kind: string, args: Options
     case "QUANTILE": {
       const share = args.number(0, 1);
       return ofNumbers((all) => {
-        stepSort(context.budget, all.length);
+        stepSort(context.meter, all.length);
         return Float64Array.from(all).sort()[Math.max(0, Math.ceil(share * all.length) - 1)]!;
       });
     }

@@ -32,7 +32,7 @@ export class IndexView {
     this.index = existingIndex(context, name);
     this.schema = this.index.schema;
     this.lists = this.index.lists;
-    this.steps = context.budget;
+    this.steps = context.meter;
     this.#mayRead = readFilter(context, command, name);
     this.#expired = this.index.expired();
     let { indexed, length, unscanned } = this.index.status;

@@ -4,19 +4,23 @@
 // SCRIPT LOAD keeps a script until SCRIPT FLUSH. Of those that were only run with EVAL, the newest are kept: clients that
 // build the text of each script would fill the state.
 
-import type { Meta } from "../../accounts/meta.ts";
-import type { Records } from "../../accounts/records.ts";
-import type { ByteString } from "../../base/byte-string.ts";
-import { endOf } from "../../base/layout.ts";
-import { Unpacker, u48, varint } from "../../base/packing.ts";
-import { sha1 } from "../../base/sha1.ts";
-import type { CommandContext, RecordKind } from "../../run/module.ts";
+import type { MemberNumber } from "@quorate/core";
+import type { Budget } from "../accounts/budget.ts";
+import type { Meta } from "../accounts/meta.ts";
+import type { Records, RecordsName } from "../accounts/records.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import type { Arguments, ScriptObserver } from "../base/command.ts";
+import { endOf } from "../base/layout.ts";
+import { Unpacker, u48, varint } from "../base/packing.ts";
+import type { Reply } from "../base/reply.ts";
+import type { Allowances } from "../cluster/allowances.ts";
+import type { Databases } from "../keys/databases.ts";
 
 /** Scripts that are kept because EVAL ran them. */
 const RECENT_MAX = 500;
 const LIBRARIES_MAX = 1000;
 
-const SCRIPTS: RecordKind = { name: "scripts", isForTenants: true };
+const SCRIPTS: RecordsName = { name: "scripts", isForTenants: true };
 const COUNTERS_KEY = "c";
 
 /** SCRIPT FLUSH begins a new generation. `first` and `next` are the ends of the queue of the scripts that EVAL has run. */
@@ -33,15 +37,60 @@ const loadedKey = (counters: Counters, name: string): ByteString => `${scriptsPr
 const queuedKey = (counters: Counters, place: number): ByteString => `${scriptsPrefix(counters)}q${u48(place)}`;
 const [LIBRARIES, FUNCTIONS] = ["l", "f"];
 
+interface ScriptsContext {
+  readonly allowances: Allowances;
+  readonly author: MemberNumber;
+  readonly budget: Budget;
+  readonly databases: Databases;
+  readonly isByzantine: boolean;
+  readonly isQuery: boolean;
+  readonly meta: Meta;
+  mayExceedMemory: boolean;
+  call(words: Arguments): Reply;
+  records(kind: RecordsName): Records;
+}
+
+/** Stores and runs the scripts of a command with `runsScript`. The module has the interpreter. */
 export class Scripts {
+  readonly #context: ScriptsContext;
   readonly #meta: Meta;
   readonly #records: Records;
+  readonly #observe: ScriptObserver;
 
-  constructor(context: CommandContext) {
+  constructor(context: ScriptsContext, observe: ScriptObserver) {
+    this.#context = context;
     this.#meta = context.meta;
     this.#records = context.records(SCRIPTS);
+    this.#observe = observe;
   }
 
+  /** Counts the work of compiling a script, whether or not this replica has compiled it. `idOf` gives a hash in hexadecimal. */
+  use(source: ByteString, idOf: (source: ByteString) => ByteString): void {
+    const { allowances, author, budget, isByzantine, isQuery } = this.#context;
+    budget.useScript(source);
+    if (isByzantine && !isQuery) allowances.spendOnScript(author, idOf(source), source.length);
+  }
+
+  /** Runs a script, which may select another database for itself. With `mayExceedMemory`, it may add data at `maxmemory`. */
+  run(mayExceedMemory: boolean, script: () => Reply): Reply {
+    const context = this.#context;
+    const { selected } = context.databases;
+    context.mayExceedMemory = mayExceedMemory;
+    try {
+      return script();
+    } finally {
+      context.mayExceedMemory = false;
+      context.databases.select(selected);
+    }
+  }
+
+  /** As `CommandContext.call`, for a command of the running script. The servers learn of it, for example for `MONITOR`. */
+  call(words: Arguments): Reply {
+    this.#observe(words, this.#context.author);
+    return this.#context.call(words);
+  }
+
+  /** The number of stored scripts. */
   get count(): number {
     return this.#counters.count;
   }
@@ -51,17 +100,16 @@ export class Scripts {
     return this.#records.get(scriptKey(this.#counters, name));
   }
 
-  /** Keeps a script until `flush`, and returns its name. */
-  load(source: ByteString): string {
-    const [name, counters] = [sha1(source), this.#counters];
+  /** Keeps a script until `flush`. */
+  load(name: string, source: ByteString): void {
+    const counters = this.#counters;
     if (this.read(name) === undefined) counters.count++;
     this.#records.put(scriptKey(counters, name), source);
     this.#records.put(loadedKey(counters, name), "");
     this.#save(counters);
-    return name;
   }
 
-  /** Keeps a script until `RECENT_MAX` others have been run. */
+  /** Keeps a script until 500 others have been run. */
   remember(name: string, source: ByteString): void {
     const counters = this.#counters;
     const key = scriptKey(counters, name);

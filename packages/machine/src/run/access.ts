@@ -1,0 +1,71 @@
+// Answers the questions of modules about permissions. `authorize.ts` has the rules.
+
+import type { Owner } from "../access/owners.ts";
+import type { Permissions } from "../access/permissions.ts";
+import type { StoredUser } from "../access/users.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import type { Arguments, KeyAccess, KnownCommand } from "../base/command.ts";
+import { denialOf, isAdministrator, keyFilterOf, permissionsOf, permitsKey } from "./authorize.ts";
+import type { Access } from "./host.ts";
+import type { KernelContext } from "./kernel-context.ts";
+
+/** The price of one question. The patterns of the user's rules cost further steps. */
+const PERMIT_STEPS = 2;
+
+export class ContextAccess implements Access {
+  readonly #context: KernelContext;
+
+  constructor(context: KernelContext) {
+    this.#context = context;
+  }
+
+  get owner(): Owner {
+    return this.#context.owners.of(this.#context.user);
+  }
+
+  get isAdministrator(): boolean {
+    return isAdministrator(this.#context, this.#context.via);
+  }
+
+  get keyFilter(): ((key: ByteString) => boolean) | undefined {
+    return keyFilterOf(this.#context);
+  }
+
+  get usersRevision(): number {
+    return this.#context.users.revision;
+  }
+
+  permits(command: KnownCommand, words?: Arguments): boolean {
+    this.#context.meter.step(PERMIT_STEPS);
+    return denialOf(this.#context, command, words, this.#context.authority) === undefined;
+  }
+
+  permitsKey(command: KnownCommand, key: ByteString, access: KeyAccess): boolean {
+    this.#context.meter.step(PERMIT_STEPS);
+    return permitsKey(this.#context, command, key, access);
+  }
+
+  audit(event: string, key: ByteString): void {
+    this.#context.log.report(event, key);
+  }
+
+  isApprovedBy(panel: ByteString): boolean {
+    const { authority } = this.#context;
+    return authority.kind === "panel" && authority.panel === panel;
+  }
+
+  permissionsOf(owner: Owner): Permissions | undefined {
+    const { owners, users } = this.#context;
+    return permissionsOf({ user: owners.userOf(owner), users });
+  }
+
+  exists(owner: Owner): boolean {
+    const { owners, users } = this.#context;
+    const user = owners.userOf(owner);
+    return user === "" || users.idOf(user) !== undefined;
+  }
+
+  readUser(name: ByteString): StoredUser | undefined {
+    return this.#context.users.read(name);
+  }
+}
