@@ -116,7 +116,7 @@ describe("documentation", () => {
     for (const [path, text] of figureFiles()) expect(textOf(path), path).toBe(text);
   });
 
-  it("has the errors, limits and settings of the code (run `npm run docs` to write them again)", () => {
+  it("has the errors, limits, settings and interface of modules of the code (run `npm run docs` to write them again)", () => {
     for (const [path, text] of referencePages()) expect(textOf(`docs/${path}`), path).toBe(text);
   });
 
@@ -145,7 +145,8 @@ describe("documentation", () => {
   });
 
   it("mentions feature levels only for upgrades, for contributors, and in generated pages", () => {
-    const isReference = /^(CHANGELOG|CONTRIBUTING|docs\/(commands\.md|decisions\/|reference\/(errors|specification)))/;
+    const isReference =
+      /^(CHANGELOG|CONTRIBUTING|docs\/(commands\.md|decisions\/|reference\/(errors|modules|specification)))/;
     const mentions = pages.filter(({ path, text }) => !isReference.test(path) && /feature\s+level/i.test(text));
     expect(mentions.map(({ path }) => path)).toEqual(["docs/upgrades.md"]);
   });

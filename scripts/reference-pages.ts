@@ -1,4 +1,4 @@
-// The pages of the reference that follow from declarations in the code: errors, limits and settings.
+// The pages of the reference that follow from declarations in the code: errors, limits, settings and the interface of modules.
 import { VALUE_BYTES_MAX } from "@quorate/core";
 import { DEFAULT_CONFIG } from "@quorate/machine";
 import { errorWords } from "@quorate/machine/internals";
@@ -11,12 +11,13 @@ import { EXIT_MEANINGS } from "../packages/node/src/cli/base/exit-code.ts";
 import { flagOf, SETTINGS, variableOf } from "../packages/node/src/config/settings.ts";
 import { SCRIPT_MEMORY_BYTES } from "../services/redis/src/module/scripts/run-script.ts";
 import { DEFAULT_REDIS_LIMITS } from "../services/redis/src/server/limits.ts";
+import { moduleChapters } from "./module-page.ts";
 
 const GENERATED = "Generated from the code by `npm run docs`.";
 
 /** The texts by their path in docs/. */
 export function referencePages(): ReadonlyMap<string, string> {
-  const pages = { errors: errors(), limits: limits(), settings: settings() };
+  const pages = { errors: errors(), limits: limits(), modules: modules(), settings: settings() };
   return new Map(Object.entries(pages).map(([name, parts]) => [`reference/${name}.md`, `${parts.join("\n\n")}\n`]));
 }
 
@@ -35,6 +36,15 @@ function errors(): readonly string[] {
       `### ${module === "kernel" ? "Quorate" : module}`,
       ["```text", ...[...new Set(wordsOf(module))].sort(), "```"].join("\n"),
     ]),
+  ];
+}
+
+function modules(): readonly string[] {
+  return [
+    "# The interface of modules",
+    `${GENERATED} [Add a service](../architecture.md#add-a-service) has the steps and the rules.`,
+    "The module of a service reaches the state only through this interface. Each function charges for its own work, so a module calls the [meter](#meter) only for its own loops and objects.",
+    ...moduleChapters(),
   ];
 }
 

@@ -89,7 +89,7 @@ export class Records implements StoreReader {
     return this.#range(range).map(([key, record]) => [key, this.#valueOf(record)]);
   }
 
-  /** For a kind with owners; undefined if there is no such record. */
+  /** Returns the owner of a record, in a kind with owners; undefined if there is no such record. */
   ownerOf(key: ByteString): OwnerId | undefined {
     const record = this.#parts.batch.get(this.#prefix + key);
     return record === undefined ? undefined : unpackPayer(new Unpacker(record)).owner;
@@ -100,7 +100,7 @@ export class Records implements StoreReader {
     return this.#range(range).map(([key, record]) => [key, unpackPayer(new Unpacker(record)).owner]);
   }
 
-  /** `owner` and `tenant` are for a kind with owners. A command fails if it adds to the records of a user that has too many bytes. */
+  /** Writes a record. `owner` and `tenant` are for a kind with owners. A command fails if it adds to the records of a user that has too many bytes. */
   put(key: ByteString, value: ByteString, owner: OwnerId = NO_USER, tenant: number = this.#tenant): void {
     const { batch, budget, config, usage } = this.#parts;
     const { hasOwners = false, name } = this.#kind;
@@ -132,18 +132,20 @@ export class Records implements StoreReader {
     this.#parts.garbage.add({ kind: "prefix", prefix: this.#prefix + prefix });
   }
 
+  /** Returns the number and the size of the records of one owner. */
   usageOf(owner: OwnerId): RecordUsage {
     return this.#parts.usage.ofKind(this.#kind.name, { owner, tenant: this.#tenant });
   }
 
   /**
-   * `kind` is the name of a kind of this module, and `at` is log time. `owner` is the id of a user, whose lane gets the deadline;
+   * Adds a deadline. `kind` is the name of a kind of this module, and `at` is log time. `owner` is the id of a user, whose lane gets the deadline;
    * without it, the deadline belongs to the cluster or the tenant. To move a deadline, clear it with the same four values.
    */
   setDeadline(kind: string, id: ByteString, at: Millis, owner: number = NO_USER): void {
     this.#parts.deadlines.add(this.#deadline(kind, id, at, owner));
   }
 
+  /** Removes a deadline, if it exists. */
   clearDeadline(kind: string, id: ByteString, at: Millis, owner: number = NO_USER): void {
     this.#parts.deadlines.remove(this.#deadline(kind, id, at, owner));
   }

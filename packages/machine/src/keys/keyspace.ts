@@ -206,6 +206,7 @@ export class Keyspace {
     return record;
   }
 
+  /** Returns the value of a string, or undefined if the key is missing. */
   readString(key: ByteString): ByteString | undefined {
     return this.readAs(key, "string")?.body;
   }
@@ -307,6 +308,7 @@ export class Keyspace {
     return large;
   }
 
+  /** Sets a key to a string. Returns the revision of the change, as the other writes do. */
   writeString(key: ByteString, value: ByteString, event: string, expireAt: Millis = 0): number {
     return this.write(key, { type: "string", body: value, trees: undefined, expireAt }, event);
   }

@@ -143,14 +143,14 @@ export class Projections {
     parts.meta.projections = this.#sealed = byKeyspace;
   }
 
-  /** Those of the current database, oldest first. */
+  /** The projections of the selected database, oldest first. */
   get all(): readonly Projection[] {
     const { keyspace, projections } = this.#parts.meta;
     return projections.get(keyspace) ?? NONE;
   }
 
   /**
-   * Expiry, scheduled work and eviction each stop after so many steps for projections, and continue in the
+   * Expiry, scheduled work and eviction each stop after this many steps for projections, and continue in the
    * next commit. They also get the steps that the commit has used for projections, so that they keep up with any load.
    */
   get stepsPerCommit(): number {
@@ -173,7 +173,7 @@ export class Projections {
     return { count: sizes.length, bytes: sizes.reduce((sum, bytes) => sum + bytes, 0) };
   }
 
-  /** The module limits the number of its projections and the size of their definitions. It also adds the keys that exist already. */
+  /** Creates a projection. The module limits the number of its projections and the size of their definitions. It also adds the keys that exist already. */
   create(definition: Omit<Projection, "id" | "dueAt">): Projection {
     // The definition stays in memory, so it must not share the memory of the command's words.
     const projection = unpack(copyOf(pack({ ...definition, id: ++this.#parts.meta.generation, dueAt: 0 })));
@@ -201,7 +201,7 @@ export class Projections {
     return projection;
   }
 
-  /** The command pays for the note as for a record. */
+  /** Adds a note to a journal, and returns the work in steps. The command pays for the note as for a record. */
   note({ id }: Projection, words: readonly ByteString[]): number {
     const { budget } = this.#parts;
     let bytes = 0;
@@ -245,7 +245,7 @@ export class Projections {
     this.#update({ ...this.all.find((each) => each.id === id)!, state: copyOf(state) });
   }
 
-  /** So many bytes of the output of a passive journal do not count as data. The number follows if the stream shrinks. */
+  /** This many bytes of the output of a passive journal do not count as data. The number follows if the stream shrinks. */
   exempt({ id }: Projection, bytes: number): void {
     const journal = this.all.find((each) => each.id === id)!;
     const { output } = journal;
@@ -296,7 +296,7 @@ export class Projections {
     this.#replace(this.all.map((each) => (each.id === projection.id ? projection : each)));
   }
 
-  /** Later commits delete the records. */
+  /** Removes a projection. Later commits delete its records. */
   drop(projection: Projection): void {
     const { batch, garbage, meta, suspensions } = this.#parts;
     suspensions.remove(SUBJECTS.projection(projection.id));
@@ -306,6 +306,7 @@ export class Projections {
     this.#replace(this.all.filter(({ id }) => id !== projection.id));
   }
 
+  /** Returns the records of a projection. */
   open({ id }: Projection): ProjectionRecords {
     return new ProjectionRecords(this.#parts, recordsPrefix(this.#parts.meta.keyspace, id));
   }

@@ -1,4 +1,4 @@
-// The host: all that the module of a service can read and change.
+// The host: all that the module of a service can read and change. `npm run docs` writes docs/reference/modules.md from this file.
 //
 // Each function charges the meter for its own work, or does a small, fixed amount of work. None gives access to savepoints, tenants or
 // allowances. The built-in features also get `KernelContext`.

@@ -62,7 +62,7 @@ export interface Module<Context = CommandContext> {
   readonly families: readonly CommandFamily<Context>[];
   /** The commands that the service's server answers itself, so that rules of users can name them: `select`, `client|kill`. */
   readonly serverCommands?: readonly string[];
-  /** The module changes the members and the observers, with the functions of `selection.ts`. No command does then. */
+  /** The module changes the members and the observers, through `context.membership`. No command does then. */
   readonly selectsMembers?: boolean;
   /** Runs at the start of commit 1, also in a cluster that is restored from a backup. That commit does not wait for a command. */
   begin?(context: Context): void;

@@ -130,6 +130,7 @@ export class Scripts {
     counters.count--;
   }
 
+  /** Removes all scripts, but no library. */
   flush(): void {
     const counters = this.#counters;
     if (counters.count === 0) return;

@@ -1,0 +1,30 @@
+import type { CommandContext } from "@quorate/machine";
+import { describe, expect, expectTypeOf, it } from "vitest";
+import { CountedIndex } from "../packages/machine/src/keys/counted-index.ts";
+import { Scripts } from "../packages/machine/src/run/scripts.ts";
+import { declarationOf } from "./module-page.ts";
+
+const namesOf = (name: string, file: string): string[] => declarationOf(name, file).members.map((each) => each.name);
+
+describe("the interface of modules", () => {
+  it.each([
+    [CountedIndex, "keys/counted-index.ts"],
+    [Scripts, "run/scripts.ts"],
+  ])("has each method of a class in its page", ({ name, prototype }, file) => {
+    expect(["constructor", ...namesOf(name, file)]).toEqual(
+      expect.arrayContaining(Object.getOwnPropertyNames(prototype)),
+    );
+  });
+
+  // Each member needs a price by hand. Before you add one, try a field of a definition, or a hook.
+  it("stays small", () => {
+    expect(namesOf("CommandContext", "run/host.ts")).toHaveLength(25);
+    expect(namesOf("Meter", "accounts/budget.ts")).toHaveLength(9);
+  });
+
+  it("has no savepoints, tenants or allowances", () => {
+    const parts = ["allowances", "budget", "meta", "savepoints", "tenants"] as const;
+    expectTypeOf<Extract<keyof CommandContext, (typeof parts)[number]>>().toBeNever();
+    for (const part of parts) expect(namesOf("CommandContext", "run/host.ts")).not.toContain(part);
+  });
+});
