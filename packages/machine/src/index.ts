@@ -1,5 +1,6 @@
 export { type Owner, packOwner, unpackOwner } from "./access/owners.ts";
 export { type Denial, denialReply, Permissions } from "./access/permissions.ts";
+export { SYSTEM, userNameOf } from "./access/principals.ts";
 export { ruleCategories } from "./access/rule-facts.ts";
 export { ALL_CHANNELS_RULE, ALL_KEYS_RULE, ruleNamesIn, type Selector, selectorOf } from "./access/rules.ts";
 export { STEP_LIMIT_MIN } from "./access/step-limits.ts";

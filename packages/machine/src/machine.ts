@@ -25,6 +25,7 @@ import {
   type Millis,
   type SignInStamp,
 } from "@quorate/core";
+import { principalOf } from "./access/principals.ts";
 import { POSTPONED } from "./accounts/postponed.ts";
 import { SUBJECTS } from "./accounts/suspensions.ts";
 import type { Usage } from "./accounts/tenants.ts";
@@ -328,7 +329,7 @@ export class Machine {
 
   /** Whether a command with this stamp would run now. */
   holdsSignIn(user: string, stamp: SignInStamp): boolean {
-    return this.#parts.guard.holdsSignIn(user, stamp);
+    return this.#parts.guard.holdsSignIn(principalOf(user), stamp);
   }
 
   /** The same object until it changes. During a commit, it includes the commands that have run. */
@@ -437,7 +438,7 @@ export class Machine {
   }
 
   /**
-   * Runs a read with the permissions of `user`; empty: with all. It changes nothing, so an exception becomes its error reply. Only
+   * Runs a read with the permissions of `user`, who is named as in a command of the log. It changes nothing, so an exception becomes its error reply. Only
    * a store that cannot be read throws.
    *
    * `wall` is the log time that a commit would have now. If a deadline has passed by `wall` but not by log time, the result is that
@@ -459,7 +460,7 @@ export class Machine {
         words.map(byteString),
         { index: this.index, time: parts.meta.time, chainDigest },
         wall,
-        user,
+        principalOf(user),
         aheadMs,
       );
       return { reply };

@@ -13,6 +13,7 @@ import { lists } from "../../../services/redis/test/module/compare/lists.ts";
 import { sets } from "../../../services/redis/test/module/compare/sets.ts";
 import { strings } from "../../../services/redis/test/module/compare/strings.ts";
 import { zsets } from "../../../services/redis/test/module/compare/zsets.ts";
+import { SYSTEM } from "../src/access/principals.ts";
 import { bytesOf } from "../src/base/byte-string.ts";
 import { sized } from "../src/base/packing.ts";
 import { printReply } from "../src/base/print-reply.ts";
@@ -119,7 +120,7 @@ describe("a commit", () => {
           keys.flush();
           new Sessions(context).open(
             "9.9",
-            { timeoutMs: 1, owner: context.owners.of(""), tenant: 0, clientKey: "" },
+            { timeoutMs: 1, owner: context.owners.of(SYSTEM), tenant: 0, clientKey: "" },
             0,
           );
           if (how === "fail") throw new TypeError("a bug");

@@ -1,7 +1,7 @@
 // Stored work belongs to a user, not to a name.
 import { encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
-import { printReply } from "../src/index.ts";
+import { printReply, SYSTEM } from "../src/index.ts";
 import { VoteDriver, withUsers } from "./polls/fixtures.ts";
 
 const ROOT = "USER.SET root HASH scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo +@all";
@@ -20,6 +20,17 @@ function inSession(
 ): string {
   return printReply(driver.apply([encoded(words, { user, session: { id, sequence, acknowledgedUpTo } })])[0]!);
 }
+
+describe("the principal SYSTEM", () => {
+  it("is not available to a command or a query that states its name", () => {
+    const driver = new VoteDriver();
+    driver.cli(ROOT);
+    expect(driver.cli("SET k 1")).toBe("OK");
+    driver.user = SYSTEM;
+    expect(driver.cli("SET k 2")).toMatch(/NOPERM/);
+    expect(driver.query(["GET", "k"])).toMatchObject({ text: expect.stringMatching(/NOPERM/) });
+  });
+});
 
 describe("the work of an anonymous client", () => {
   it("loses its permissions when the cluster gets an administrator", () => {

@@ -130,7 +130,7 @@ describe("a deadline of a module", () => {
     driver.user = "ann";
     driver.cli("a.at x 1100");
     advance(2000);
-    expect(driver.cli("GET k")).toBe('"by "');
+    expect(driver.cli("GET k")).toBe('"by (system)"');
   });
 });
 

@@ -9,6 +9,7 @@ import { type ByteString, utf8 } from "../base/byte-string.ts";
 import { packList, sized, Unpacker, varint } from "../base/packing.ts";
 import type { Members } from "../cluster/members.ts";
 import type { Batch } from "../store/batch.ts";
+import { SYSTEM } from "./principals.ts";
 import type { Users } from "./users.ts";
 
 export interface Binding {
@@ -71,13 +72,13 @@ export class Guard {
   }
 
   /**
-   * Whether a server would let the client in again, or the sign-in outlasts the changes since its stamp. The user "" is a client of a
+   * Whether a server would let the client in again, or the sign-in outlasts the changes since its stamp. `SYSTEM` is a client of a
    * cluster that had no users. Costs no steps.
    */
   holdsSignIn(user: string, { isConfirmed, usersRevision }: SignInStamp): boolean {
     const { users } = this.#parts;
     if (users.revision <= usersRevision) return true;
-    if (user === "") return users.isDefaultUnlimited && !this.isOn;
+    if (user === SYSTEM) return users.isDefaultUnlimited && !this.isOn;
     return (users.idOf(user) ?? 0) <= usersRevision && (isConfirmed || users.revokedAt(user) <= usersRevision);
   }
 

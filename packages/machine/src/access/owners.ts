@@ -4,15 +4,16 @@ import { NO_USER } from "../accounts/usage.ts";
 import { type ByteString, textOf, utf8 } from "../base/byte-string.ts";
 import { sized, type Unpacker, varint } from "../base/packing.ts";
 import type { Guard } from "./guard.ts";
+import { DROPPED, principalOf, SYSTEM, userNameOf } from "./principals.ts";
 import { DEFAULT_USER } from "./user-rules.ts";
-import { DROPPED, type Users } from "./users.ts";
+import type { Users } from "./users.ts";
 
 export interface Owner {
-  /** Empty for a replica, and for a client of a cluster without users. */
+  /** The principal that has stored the work. */
   readonly name: string;
   /** Of the user; `NO_USER` if no user had the name. */
   readonly id: number;
-  /** Without a name: the cluster had users. Otherwise: no member could have stored the work in this name without the user's key. */
+  /** For `SYSTEM`: the cluster had users. Otherwise: no member could have stored the work in this name without the user's key. */
   readonly isProven: boolean;
 }
 
@@ -20,10 +21,10 @@ export interface Owner {
 const FIRST_USER = 1;
 
 export const packOwner = ({ name, id, isProven }: Owner): ByteString =>
-  sized(utf8(name)) + varint(2 * id + Number(isProven));
+  sized(utf8(userNameOf(name))) + varint(2 * id + Number(isProven));
 
 export function unpackOwner(from: Unpacker): Owner {
-  const [name, number] = [textOf(from.sized()) ?? "", from.varint()];
+  const [name, number] = [principalOf(textOf(from.sized()) ?? ""), from.varint()];
   return { name, id: Math.floor(number / 2), isProven: number % 2 === 1 };
 }
 
@@ -39,7 +40,7 @@ export class Owners {
 
   /** The owner of work that this user stores now. */
   of(name: string): Owner {
-    if (name === "") return { name, id: NO_USER, isProven: this.#users.revision > 0 };
+    if (name === SYSTEM) return { name, id: NO_USER, isProven: this.#users.revision > 0 };
     return { name, id: this.idOf(name), isProven: this.#guard.hasKeys(name) };
   }
 
@@ -49,15 +50,15 @@ export class Owners {
 
   /** Whether the present user of this name is the owner. */
   is({ id, name }: Pick<Owner, "id" | "name">, user: string): boolean {
-    return name === user && (name === "" || id === this.idOf(name));
+    return name === user && (name === SYSTEM || id === this.idOf(name));
   }
 
   /** The user whose permissions the stored work has now; `DROPPED` if it has none. */
   userOf(owner: Owner): string {
     const { isProven, name } = owner;
     // A member could store work without a user in an open cluster, and for a password user that has a key now.
-    if (this.#guard.isOn && (name === "" || (!isProven && this.#guard.hasKeys(name)))) return DROPPED;
-    if (name !== "") return this.is(owner, name) ? name : DROPPED;
+    if (this.#guard.isOn && (name === SYSTEM || (!isProven && this.#guard.hasKeys(name)))) return DROPPED;
+    if (name !== SYSTEM) return this.is(owner, name) ? name : DROPPED;
     if (isProven || this.#users.revision === 0) return name;
     // The work came from an anonymous client, and such a client is now the user `default`, or cannot sign in.
     return this.continuesOpenCluster(DEFAULT_USER) ? DEFAULT_USER : DROPPED;

@@ -7,6 +7,7 @@ import type { MachineConfig } from "../base/config.ts";
 import { errors } from "../base/errors.ts";
 import type { Allowances } from "../cluster/allowances.ts";
 import type { Members } from "../cluster/members.ts";
+import { SYSTEM } from "./principals.ts";
 import type { Users } from "./users.ts";
 
 /** The lowest setting. Administrators must still be able to change it. */
@@ -52,7 +53,7 @@ export class StepLimits {
   }
 
   #lowest(ofCluster: number, user: string): StepLimit {
-    const ofUser = user === "" ? 0 : this.#parts.users.stepsMax(user);
+    const ofUser = user === SYSTEM ? 0 : this.#parts.users.stepsMax(user);
     const isOfUser = ofUser !== 0 && ofUser <= ofCluster;
     const steps = isOfUser ? ofUser : ofCluster;
     const exceeded = isOfUser ? errors.userSteps.reply : errors.commandSteps.reply;

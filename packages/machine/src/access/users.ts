@@ -10,6 +10,7 @@ import { endOf } from "../base/layout.ts";
 import { packList, Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { Permissions } from "./permissions.ts";
+import { DROPPED } from "./principals.ts";
 import { rulesOf, selectorOf } from "./rules.ts";
 import type { User } from "./user.ts";
 import { CLOSED, DEFAULT_USER } from "./user-rules.ts";
@@ -20,9 +21,6 @@ export interface StoredUser extends User {
 }
 
 export const USER_NAME: RegExp = /^[A-Za-z0-9._@-]{1,64}$/;
-
-/** No user can have this name. */
-export const DROPPED = "(dropped)";
 
 const NAMES = "an";
 const TOKENS = "at";

@@ -1,6 +1,7 @@
 // User-defined modules: typed commands with their own state, executed like built-in commands. A module consists of
 // plain functions over JSON values. This file converts them to command definitions.
 import { InvariantError } from "@quorate/core";
+import { userNameOf } from "../access/principals.ts";
 import { type ByteString, textOf, utf8 } from "../base/byte-string.ts";
 import { type CommandExample, NO_KEYS } from "../base/command.ts";
 import { DeclaredError } from "../base/command-error.ts";
@@ -127,7 +128,7 @@ function contextOf(context: CommandContext): ModuleContext {
     index: context.index,
     level: context.level,
     author: context.author,
-    user: context.user,
+    user: userNameOf(context.user),
     random: (bound) => context.random.below(bound),
     call(...words) {
       const reply = context.call(words.map((word) => utf8(String(word))));

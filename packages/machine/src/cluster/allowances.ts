@@ -160,9 +160,9 @@ export class Allowances {
   }
 
   /** Whether a command with the flag `overtakes` may run while the other commands of its author wait. */
-  takeOvertake(author: MemberNumber, { session, user, words }: LoggedCommand): boolean {
+  takeOvertake(author: MemberNumber, { session, words }: LoggedCommand, isOfSystem: boolean): boolean {
     // With a user or a session, `RESUME` could cause the check of a signature.
-    const isPlainResume = words[0] === RESUME && user === "" && session === undefined;
+    const isPlainResume = words[0] === RESUME && isOfSystem && session === undefined;
     if (isPlainResume || !this.#parts.members.isByzantine) return true;
     const count = (this.#overtakes.get(author) ?? 0) + 1;
     this.#overtakes.set(author, count);

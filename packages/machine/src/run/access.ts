@@ -2,6 +2,7 @@
 
 import type { Owner } from "../access/owners.ts";
 import type { Permissions } from "../access/permissions.ts";
+import { SYSTEM } from "../access/principals.ts";
 import type { StoredUser } from "../access/users.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Arguments, KeyAccess, KnownCommand } from "../base/command.ts";
@@ -62,7 +63,7 @@ export class ContextAccess implements Access {
   exists(owner: Owner): boolean {
     const { owners, users } = this.#context;
     const user = owners.userOf(owner);
-    return user === "" || users.idOf(user) !== undefined;
+    return user === SYSTEM || users.idOf(user) !== undefined;
   }
 
   readUser(name: ByteString): StoredUser | undefined {

@@ -4,6 +4,7 @@
 
 import { OPERATORS_PANEL } from "@quorate/core";
 import { type Denial, denialReply, type Permissions, rulesPermit } from "../access/permissions.ts";
+import { SYSTEM } from "../access/principals.ts";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Authority, KeyAccess, KnownCommand } from "../base/command.ts";
@@ -72,7 +73,7 @@ export function keyFilterOf(subject: Subject): ((key: ByteString) => boolean) | 
 
 /** Undefined: all. */
 export const permissionsOf = ({ user, users }: Pick<Subject, "user" | "users">): Permissions | undefined =>
-  user === "" ? undefined : users.permissionsOf(user);
+  user === SYSTEM ? undefined : users.permissionsOf(user);
 
 /** The permissions of a panel cover all keys and channels. */
 const isGranted = (authority: Authority, command: KnownCommand, words: Words | undefined): boolean =>
@@ -80,7 +81,7 @@ const isGranted = (authority: Authority, command: KnownCommand, words: Words | u
 
 /** In a guarded cluster, only key users administer. */
 const isBarred = ({ guard, isByzantine, user }: Subject, categories: readonly string[]): boolean =>
-  user !== "" && isByzantine && categories.includes("admin") && guard.isBarredFromAdministration(user);
+  user !== SYSTEM && isByzantine && categories.includes("admin") && guard.isBarredFromAdministration(user);
 
 const USER_CHANGES: ReadonlySet<string> = new Set(["TENANT.DROP", "TENANT.SET", "USER.DROP", "USER.RULES", "USER.SET"]);
 

@@ -1,5 +1,6 @@
 // Makes a unit of work from a command.
 
+import { principalOf, SYSTEM } from "../access/principals.ts";
 import type { Grant } from "../accounts/budget.ts";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
@@ -27,7 +28,7 @@ export function commandWork(
   const named = databaseOf(located[0]);
   const stated = tenants.exists(named) ? named : 0;
   const words = stated === 0 ? located : located.slice(1);
-  const tenant = user === "" ? 0 : (tenants.at(users.tenantOf(user))?.database ?? 0);
+  const tenant = user === SYSTEM ? 0 : (tenants.at(users.tenantOf(user))?.database ?? 0);
   const entry = context.find(words[0] ?? "");
   const work: Work = {
     kind: "command",
@@ -62,13 +63,13 @@ export function loggedWork(
   bytes: number,
   { author, start, aheadMs }: Pick<Origin, "author" | "start" | "aheadMs">,
 ): Work {
-  const { user, words } = command;
+  const [user, { words }] = [principalOf(command.user), command];
   const origin: Origin = { user, authority: USER_AUTHORITY, via: "client", author, start, now: start, aheadMs };
   return commandWork(context, words, origin, "share", { command, bytes, isSignedByUser: false });
 }
 
 /** Only the users of a tenant reach its database, and they reach no other. Their commands need not state it. */
 export function checkDatabase({ command, database, tenant, user }: Work): void {
-  if (!isTenant(database) || user === "") return;
+  if (!isTenant(database) || user === SYSTEM) return;
   if (tenant === 0 || (command!.stated !== 0 && command!.stated !== tenant)) throw accessErrors.foreignDatabase();
 }

@@ -38,7 +38,7 @@ export interface CommandContext {
   readonly aheadMs: Millis;
   /** The member whose block contains the command; `NO_MEMBER` in a query or a hook. */
   readonly author: MemberNumber;
-  /** Empty for commands of a replica or of the application that embeds it. They have all permissions. */
+  /** The name of the user. Hooks, and commands without a user, run as the principal `SYSTEM`, which has all permissions. */
   readonly user: string;
   /** Random numbers that are equal on all replicas. */
   readonly random: Random;

@@ -12,6 +12,7 @@ import {
 } from "@quorate/core";
 import type { Guard } from "../access/guard.ts";
 import type { Owner, Owners } from "../access/owners.ts";
+import { SYSTEM } from "../access/principals.ts";
 import type { StepLimits } from "../access/step-limits.ts";
 import type { Users } from "../access/users.ts";
 import { type Budget, type Meter, UPKEEP_LIMIT } from "../accounts/budget.ts";
@@ -230,7 +231,7 @@ export class Runner implements Executor {
   #idleWork(aheadMs: Millis): Work {
     return {
       kind: "",
-      user: "",
+      user: SYSTEM,
       authority: USER_AUTHORITY,
       via: "cluster",
       author: NO_MEMBER,

@@ -1,6 +1,7 @@
 // Decides when the work that a module has scheduled may run, and who pays for it. A module only describes that work.
 
 import type { MemberNumber, Millis } from "@quorate/core";
+import { SYSTEM } from "../access/principals.ts";
 import type { Projection } from "../accounts/meta.ts";
 import { NO_MEMBER } from "../cluster/allowances.ts";
 import { isJournal } from "../keys/projections.ts";
@@ -47,7 +48,7 @@ function attempt(context: KernelContext, run: () => void): Attempt {
   const outcome = context.runTask({
     kind: "index",
     grant: "whole",
-    limit: stepLimits.ofCommand("", NO_MEMBER),
+    limit: stepLimits.ofCommand(SYSTEM, NO_MEMBER),
     run() {
       run();
       if (tenant !== undefined) tenants.checkGrowth(tenant, usage, false);

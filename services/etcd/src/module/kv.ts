@@ -1,5 +1,5 @@
 // Runs the requests of etcd's KV service. All changes of one request have one revision, and a request without a change has none.
-import { array, type ByteString, bulk, type CommandContext, integer, NULL, type Reply } from "@quorate/machine";
+import { array, type ByteString, bulk, type CommandContext, integer, NULL, type Reply, SYSTEM } from "@quorate/machine";
 import { errors } from "./errors.ts";
 import { rangeOf } from "./key-range.ts";
 import { Leases } from "./leases.ts";
@@ -63,7 +63,7 @@ class Execution {
   run(request: Request): Reply {
     const store = this.#store;
     const { revision } = store.state;
-    if (store.context.user !== "") for (const each of allOf(request)) this.#checkPermissions(each);
+    if (store.context.user !== SYSTEM) for (const each of allOf(request)) this.#checkPermissions(each);
     if (request.kind === "TXN") this.#decide(request);
     const reply = this.#execute(request);
     if (store.state.revision === revision) return reply;

@@ -14,6 +14,7 @@ import {
   packList,
   type RecordKind,
   type Reply,
+  SYSTEM,
   sized,
   Unpacker,
   u48,
@@ -58,7 +59,7 @@ export class Permits {
 
   has(range: KeyRange, access: "read" | "write"): boolean {
     const context = this.#context;
-    if (context.user === "") return true;
+    if (context.user === SYSTEM) return true;
     const command = context.find(this.#command)!;
     const byRules = isOneKey(range)
       ? context.access.permitsKey(command, range.from, access)

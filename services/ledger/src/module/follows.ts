@@ -13,6 +13,7 @@ import {
   packOwner,
   type Reply,
   rangedInteger,
+  SYSTEM,
   sized,
   syntaxError,
   Unpacker,
@@ -196,7 +197,7 @@ function blockBytes(): (owner: Owner, bytes: number) => boolean {
   let total = 0;
   return ({ name }, bytes) => {
     const own = (byUser.get(name) ?? 0) + bytes;
-    if (total + bytes > BLOCK_BYTES_MAX || (name !== "" && own > USER_BLOCK_BYTES_MAX)) return false;
+    if (total + bytes > BLOCK_BYTES_MAX || (name !== SYSTEM && own > USER_BLOCK_BYTES_MAX)) return false;
     byUser.set(name, own);
     total += bytes;
     return true;

@@ -4,6 +4,7 @@
 // memory for the end of the commit.
 
 import { type MemberNumber, toHex } from "@quorate/core";
+import { SYSTEM, userNameOf } from "../../access/principals.ts";
 import type { Records } from "../../accounts/records.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import type { Arguments } from "../../base/command.ts";
@@ -35,7 +36,7 @@ interface CompiledRules {
   readonly freeTest: KeyTest;
 }
 
-const CLUSTER: Cause = { user: "", member: "", via: "cluster" };
+const CLUSTER: Cause = { user: userNameOf(SYSTEM), member: "", via: "cluster" };
 /** The window of time, and the number of refusals in it by member, and by member and user. */
 const REFUSALS_KEY = "q";
 /** Without the guard, a Byzantine member can invent users. */
@@ -92,7 +93,7 @@ export class Audit implements Watcher {
   failed(command: TableEntry | undefined, words: Arguments, database: number, reply: ErrorReply): void {
     const isDenied = DENIAL.test(reply.id ?? "");
     if (command === undefined || !(isDenied || isAdministration(command))) return;
-    if (isOfReplicas(command) && this.#context.user === "") return;
+    if (isOfReplicas(command) && this.#context.user === SYSTEM) return;
     const test = this.#compile()?.freeTest;
     const attempt = isDenied
       ? attemptIn(this.#context.commands, words, test && ((key) => test(database, key)))
@@ -159,7 +160,7 @@ export class Audit implements Watcher {
 
   get #cause(): Cause {
     const { author, authority, user, via } = this.#context;
-    const cause = { user: shownWord(utf8(user)), member: this.#nameOf(author), via };
+    const cause = { user: shownWord(utf8(userNameOf(user))), member: this.#nameOf(author), via };
     return authority.kind === "panel" ? { ...cause, panel: shownWord(authority.panel) } : cause;
   }
 

@@ -1,6 +1,7 @@
 // The commands of the audit log.
 
 import { toHex } from "@quorate/core";
+import { SYSTEM } from "../../access/principals.ts";
 import { rangedInteger, word } from "../../base/arguments.ts";
 import { type ByteString, bytesOf } from "../../base/byte-string.ts";
 import { type Arguments, NO_KEYS } from "../../base/command.ts";
@@ -97,7 +98,7 @@ function changeRule(context: KernelContext, [verb, pattern = "", ...rest]: Argum
 }
 
 function report(context: KernelContext, [user = "", database, command = "", subject, ...rest]: Arguments): Reply {
-  if (context.user !== "") throw kernelErrors.noPermission(REPORT_REFUSAL.toLowerCase());
+  if (context.user !== SYSTEM) throw kernelErrors.noPermission(REPORT_REFUSAL.toLowerCase());
   if (rest.length > 0 || Math.max(user.length, command.length) > NAME_BYTES_MAX) throw syntaxError();
   const { author } = context;
   if (context.guard.isOn && !context.guard.isBound(user, author)) throw guardErrors.guardUnbound();

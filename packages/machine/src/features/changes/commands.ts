@@ -1,5 +1,6 @@
 // Commands that read the change log.
 
+import { SYSTEM } from "../../access/principals.ts";
 import { rangedInteger, word } from "../../base/arguments.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { ALL_KEYS, FIRST_KEY, NO_KEYS } from "../../base/command.ts";
@@ -88,7 +89,7 @@ export const changeCommands: BuiltInFamily = {
       run(context, args) {
         const { commands, keys, user } = context;
         // Replicas run it without a user after each change of a waited key.
-        const readers = user === "" ? undefined : commands.readers;
+        const readers = user === SYSTEM ? undefined : commands.readers;
         return array(
           args.map((key) => {
             const entry = keys.read(key);
@@ -154,7 +155,7 @@ function visibleChanges<Change extends { readonly key: ByteString }>(
   { access: { keyFilter }, meta, user }: KernelContext,
   changes: readonly Change[],
 ): readonly Change[] {
-  if (user === "") return changes;
+  if (user === SYSTEM) return changes;
   const tenant = isTenant(meta.database) ? meta.database : 0;
   return changes.flatMap((change) => {
     const key = keyOfName(change.key);

@@ -1,6 +1,7 @@
 // The commands that replicas write to the log for large commands.
 
 import { isRejection } from "@quorate/core";
+import { SYSTEM } from "../../access/principals.ts";
 import { POSTPONED, RESUME, resume } from "../../accounts/postponed.ts";
 import { memberAsOwner, NO_USER } from "../../accounts/usage.ts";
 import { type ByteString, bytesOf } from "../../base/byte-string.ts";
@@ -23,7 +24,7 @@ function takePart(context: KernelContext, args: Arguments): Reply | LoggedComman
   const [number, count] = [partNumber(numberWord), partNumber(countWord)];
   if (bytes === undefined || args.length > 4) return wrongArity(PART).declared;
   // The whole command names its own user, so the sender could act as any other.
-  if (user !== "") return errors.partOfUser.reply();
+  if (user !== SYSTEM) return errors.partOfUser.reply();
   if (name.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
     return errors.invalidPart.reply(PART_ID_BYTES_MAX, PARTS_MAX);
   // Once the parts are taken, the author cannot submit only the last one again.

@@ -1,5 +1,6 @@
 // Commands that enter the hash chain. docs/receipts.md specifies the bytes of an entry.
 
+import { principalOf, userNameOf } from "../../access/principals.ts";
 import { SHA256_BYTES_PER_STEP } from "../../accounts/budget.ts";
 import { rangedInteger } from "../../base/arguments.ts";
 import { joined, textOf, utf8 } from "../../base/byte-string.ts";
@@ -33,7 +34,9 @@ function run(context: KernelContext, [tag, ...words]: Arguments): Reply {
   checkSize(replyBytes(reply, ENTRY_BYTES_MAX));
   const number = new Receipts(context).length + 1;
   const place = [index, time, database].map(varint).join("");
-  const entry = joined(varint(number) + sized(utf8(user)) + place + sized(tag!) + packList(words) + packReply(reply));
+  const entry = joined(
+    varint(number) + sized(utf8(userNameOf(user))) + place + sized(tag!) + packList(words) + packReply(reply),
+  );
   checkSize(entry.length);
   context.budget.step(APPEND_STEPS + Math.ceil(entry.length / SHA256_BYTES_PER_STEP));
   new Receipts(context).append(entry, context.owners.idOf(user));
@@ -46,7 +49,10 @@ function get(context: KernelContext, [word]: Arguments): Reply {
   const entry = new Receipts(context).entry(number);
   if (entry === undefined) return NULL;
   const name = textOf(new Unpacker(entry, varint(number).length).sized()) ?? "";
-  if (!context.owners.is({ name, id: new Receipts(context).userIdOf(number) }, user) && !isAdministrator)
+  if (
+    !context.owners.is({ name: principalOf(name), id: new Receipts(context).userIdOf(number) }, user) &&
+    !isAdministrator
+  )
     throw errors.receiptForeign(number);
   return bulk(entry);
 }

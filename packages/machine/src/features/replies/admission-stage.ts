@@ -8,7 +8,7 @@ import { admit, recordUse } from "./admission.ts";
 export const admission: Stage<Runner> = (work, context, next) => {
   const { command, logged } = work;
   if (logged === undefined) return next(work);
-  const { clientSignature, stamp, user } = logged.command;
+  const { clientSignature, stamp } = logged.command;
   // A command that came in parts is never one that replicas write for themselves.
   const isDirect = work.grant === "share" && command!.stated === 0;
   const verdict =
@@ -18,7 +18,7 @@ export const admission: Stage<Runner> = (work, context, next) => {
   if (typeof verdict !== "string") return { kind: "done", reply: verdict };
   // A signature proves the user by itself. Another member could also remove the stamp from a signed command.
   if (verdict === "unsigned")
-    return stamp === undefined || context.guard.holdsSignIn(user, stamp)
+    return stamp === undefined || context.guard.holdsSignIn(work.user, stamp)
       ? next(work)
       : { kind: "done", reply: accessErrors.signInOutdated.reply() };
   // The author states the timestamp. It must not prolong the deadlines that the user has signed.

@@ -6,6 +6,7 @@
 // - Without a user, a member can write only the commands that replicas write for themselves.
 
 import { fromHex, type MemberNumber, unsignedCommand, userCommandStatement } from "@quorate/core";
+import { principalOf, SYSTEM } from "../../access/principals.ts";
 import { SIGNATURE_STEPS } from "../../accounts/budget.ts";
 import { byteString, bytesOf } from "../../base/byte-string.ts";
 import { withoutLocation } from "../../base/database-names.ts";
@@ -65,7 +66,7 @@ function admitGuarded(
   found?: TableEntry,
 ): Admission {
   const { session, user } = command;
-  if (user === "") {
+  if (principalOf(user) === SYSTEM) {
     const isOfReplica =
       OF_REPLICAS.has(found?.name ?? "") ||
       found?.flags.includes("self-signed") === true ||

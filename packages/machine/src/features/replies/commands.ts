@@ -1,6 +1,7 @@
 // Session commands. Numbered commands of a session are applied at most once.
 
 import { isWeakKey, PUBLIC_KEY_BYTES } from "@quorate/core";
+import { SYSTEM, userNameOf } from "../../access/principals.ts";
 import { afterArgument, LISTED_MAX, rangedInteger, word } from "../../base/arguments.ts";
 import { type ByteString, bytesOf, utf8 } from "../../base/byte-string.ts";
 import { NO_KEYS } from "../../base/command.ts";
@@ -142,7 +143,12 @@ export const sessionCommands: BuiltInFamily = {
         const sessions = new Sessions(context).list(afterArgument(args), LISTED_MAX);
         return array(
           sessions.map(([id, { lastActive, timeoutMs, owner }]) =>
-            array([bulk(id), bulk(utf8(owner.name)), integer(Math.max(0, now - lastActive)), integer(timeoutMs)]),
+            array([
+              bulk(id),
+              bulk(utf8(userNameOf(owner.name))),
+              integer(Math.max(0, now - lastActive)),
+              integer(timeoutMs),
+            ]),
           ),
         );
       },
@@ -169,13 +175,13 @@ export const sessionCommands: BuiltInFamily = {
         }
         if (context.meta.sessionCount >= config.sessionsMax) throw errors.tooManySessions(config.sessionsMax);
         if (
-          user !== "" &&
+          user !== SYSTEM &&
           context.records(SESSIONS).usageOf(context.owners.idOf(user)).count >= config.sessionsPerUserMax
         )
           throw errors.tooManyUserSessions(config.sessionsPerUserMax);
         // The random part makes the name secret: it gives access to a session without a user.
         const id = `${index}.${++context.meta.sequence}.${random.below(2 ** 48).toString(36)}`;
-        const [owner, tenant] = [context.owners.of(user), user === "" ? 0 : tenantOf(context.meta.database)];
+        const [owner, tenant] = [context.owners.of(user), user === SYSTEM ? 0 : tenantOf(context.meta.database)];
         new Sessions(context).open(id, { timeoutMs, owner, tenant, clientKey: key }, start);
         return bulk(id);
       },
@@ -197,7 +203,7 @@ export const sessionCommands: BuiltInFamily = {
         const session = new Sessions(context).read(id!);
         if (session === undefined) throw errors.noSession();
         // The replies can contain keys that only the user of the session may read.
-        if (context.user !== "" && new Sessions(context).isForeign(session, context.user))
+        if (context.user !== SYSTEM && new Sessions(context).isForeign(session, context.user))
           throw errors.foreignSession();
         return outcomeReply(session, sequence, readOutcome(context, id!, sequence));
       },

@@ -2,6 +2,7 @@
 // a later user of the same name does not inherit it.
 
 import type { Millis } from "@quorate/core";
+import { SYSTEM, userNameOf } from "../../access/principals.ts";
 import type { Deadline } from "../../accounts/deadlines.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import { packReply, unpackReply } from "../../base/pack-reply.ts";
@@ -18,8 +19,8 @@ export interface KeptRequest {
 export const REQUESTS: RecordKind = { name: "replies.request", hasOwners: true, isForTenants: true };
 
 function keyOf({ owners }: KernelContext, user: string, id: ByteString): ByteString {
-  const name = owners.continuesOpenCluster(user) ? "" : user;
-  return `${sized(utf8(name))}${varint(owners.idOf(name))}${id}`;
+  const name = owners.continuesOpenCluster(user) ? SYSTEM : user;
+  return `${sized(utf8(userNameOf(name)))}${varint(owners.idOf(name))}${id}`;
 }
 
 export function readRequest(context: KernelContext, user: string, id: ByteString): KeptRequest | undefined {

@@ -9,6 +9,7 @@
 
 import type { Command, Millis } from "@quorate/core";
 import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
+import { SYSTEM } from "../../access/principals.ts";
 import type { Deadline } from "../../accounts/deadlines.ts";
 import { POSTPONED } from "../../accounts/postponed.ts";
 import type { Records } from "../../accounts/records.ts";
@@ -108,7 +109,7 @@ export class Sessions {
 
   /** Whether the session belongs to another user, or to an earlier one of this name. */
   isForeign({ owner }: Session, user: string): boolean {
-    return owner.name !== "" && !this.#context.owners.is(owner, user);
+    return owner.name !== SYSTEM && !this.#context.owners.is(owner, user);
   }
 
   outcome(id: ByteString, sequence: number, visit: VisitValue): SessionOutcome | undefined {

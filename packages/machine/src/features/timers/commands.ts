@@ -1,6 +1,7 @@
 // Timer commands.
 
 import type { Millis } from "@quorate/core";
+import { userNameOf } from "../../access/principals.ts";
 import { DEADLINE_MAX } from "../../accounts/records.ts";
 import { afterArgument, LISTED_MAX, rangedInteger } from "../../base/arguments.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
@@ -120,7 +121,7 @@ export const timerCommands: BuiltInFamily = {
         const timers = listTimers(context, afterArgument(args), LISTED_MAX);
         return array(
           timers.map(([name, { at, owner }]) =>
-            array([bulk(name), integer(Math.max(1, at - now)), bulk(utf8(owner.name))]),
+            array([bulk(name), integer(Math.max(1, at - now)), bulk(utf8(userNameOf(owner.name)))]),
           ),
         );
       },

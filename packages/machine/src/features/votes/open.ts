@@ -1,6 +1,7 @@
 // VOTE.OPEN: parses the terms of a vote, and checks them against its panel and the quotas.
 
 import type { Millis } from "@quorate/core";
+import { SYSTEM, userNameOf } from "../../access/principals.ts";
 import { rangedInteger, word } from "../../base/arguments.ts";
 import { type ByteString, textOf, utf8 } from "../../base/byte-string.ts";
 import { type Arguments, USER_AUTHORITY } from "../../base/command.ts";
@@ -128,7 +129,7 @@ export function openPoll(context: KernelContext, args: Arguments): number {
 function checkQuotas(context: KernelContext, { id, opener, panel }: Poll): void {
   const { openVotesPerUserMax, votesPerUserMax } = context.config;
   if (isSystemPanel(panel)) {
-    const account = counterKey(utf8(`${context.author} ${opener.name}`));
+    const account = counterKey(utf8(`${context.author} ${userNameOf(opener.name)}`));
     if (addTo(context, account, 1) > openVotesPerUserMax) throw pollErrors.tooManyVotes(openVotesPerUserMax);
     context.records(DETAILS).put(accountKey(id), account);
     return;
@@ -163,7 +164,7 @@ function lengthOf({ voters }: Panel, { rule, length = "1" }: Options): number {
 function checkGrant(context: KernelContext, { grant, name, total }: Panel, threshold: number): void {
   const { user } = context;
   if (grant === undefined) return;
-  if (user !== "" && !grant.openers.some((opener) => opener.name === ANY_OPENER || isListed(context, opener, user)))
+  if (user !== SYSTEM && !grant.openers.some((opener) => opener.name === ANY_OPENER || isListed(context, opener, user)))
     throw pollErrors.notAnOpener(name);
   const least = weightOf(grant.threshold, total);
   if (threshold < least) throw pollErrors.thresholdTooLow(name, least);

@@ -2,6 +2,7 @@
 // Its voters are keys, so no member can vote for them.
 
 import { OPERATORS_PANEL } from "@quorate/core";
+import { SYSTEM } from "../../access/principals.ts";
 import { NO_USER } from "../../accounts/usage.ts";
 import type { KernelContext } from "../../run/kernel-context.ts";
 import { ANY_OPENER, createRoster, readPanel, removePanel, writePanel } from "./panels.ts";
@@ -12,7 +13,7 @@ export function foundOperators(context: KernelContext, keys: readonly string[], 
   const voters = keys.map((key) => ({ name: `key:${key}`, weight: 1 }));
   const grant = { threshold, openers: [{ name: ANY_OPENER, id: NO_USER }], rules: ["-@all", "+@panel"] };
   const roster = createRoster(context, voters, NO_USER);
-  writePanel(context, { name: OPERATORS_PANEL, owner: context.owners.of(""), self: threshold, grant, ...roster });
+  writePanel(context, { name: OPERATORS_PANEL, owner: context.owners.of(SYSTEM), self: threshold, grant, ...roster });
 }
 
 export function dismissOperators(context: KernelContext): void {

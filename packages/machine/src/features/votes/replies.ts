@@ -1,4 +1,6 @@
 // Votes and panels as replies. They depend only on the state, so a client can compare the replies of several replicas.
+
+import { userNameOf } from "../../access/principals.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import type { Arguments } from "../../base/command.ts";
 import { array, bulk, bulkOrNull, integer, NULL, type Reply } from "../../base/reply.ts";
@@ -43,7 +45,7 @@ export function pollReply(context: KernelContext, poll: Poll): Reply {
     failure: failure?.kind === "error" ? bulk(failure.text) : NULL,
     onApproval: commandsOf(onApproval),
     onRejection: commandsOf(onRejection),
-    opener: bulk(utf8(poll.opener.name)),
+    opener: bulk(utf8(userNameOf(poll.opener.name))),
     revision: integer(poll.revision),
     tolerated: integer(poll.tolerated),
     length: integer(poll.length),
@@ -74,7 +76,7 @@ export function ballotsReply(context: KernelContext, { id, roster }: Poll): Repl
 export function panelReply({ revision, owner, voters, total, self, grant }: Panel): Reply {
   return mapOf({
     revision: integer(revision),
-    owner: bulk(utf8(owner.name)),
+    owner: bulk(utf8(userNameOf(owner.name))),
     voters: integer(voters),
     total: integer(total),
     self: bulkOrNull(self),

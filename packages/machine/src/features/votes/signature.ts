@@ -6,6 +6,7 @@
 import { hashes, verify } from "@noble/ed25519";
 import { sha256, sha512 } from "@noble/hashes/sha2.js";
 import { fromHex, toHex } from "@quorate/core";
+import { SYSTEM, userNameOf } from "../../access/principals.ts";
 import { SHA256_BYTES_PER_STEP } from "../../accounts/budget.ts";
 import { type ByteString, bytesOf, utf8 } from "../../base/byte-string.ts";
 import type { Arguments } from "../../base/command.ts";
@@ -41,7 +42,7 @@ export function digestOf(context: KernelContext, poll: Poll, motion: Motion): By
     id,
     panel,
     revision,
-    utf8(opener.name),
+    utf8(userNameOf(opener.name)),
     motion.subject,
     rule,
     threshold,
@@ -69,7 +70,7 @@ export function authenticate(
 ): void {
   const { cluster, user } = context;
   if (!voter.startsWith(KEY)) {
-    if (user !== "" && !isListed(context, voterIn(context, roster, voter)!, user))
+    if (user !== SYSTEM && !isListed(context, voterIn(context, roster, voter)!, user))
       throw pollErrors.foreignBallot(voter);
     if (signature !== "") throw pollErrors.userBallotSigned();
     return;

@@ -1,4 +1,6 @@
 // Postpones the commands of a member that has to wait, and charges the member that pays for a unit of work.
+
+import { SYSTEM } from "../../access/principals.ts";
 import { isPostponing, postpone } from "../../accounts/postponed.ts";
 import { POSTPONEMENT } from "../pipeline.ts";
 import type { Runner } from "../runner.ts";
@@ -18,8 +20,8 @@ export const allowance: Stage<Runner> = (work, context, next) => {
   return outcome;
 };
 
-function mustWait({ author, command, logged }: Work, { allowances, meta }: Runner): boolean {
+function mustWait({ author, command, logged, user }: Work, { allowances, meta }: Runner): boolean {
   if (logged === undefined || !(isPostponing(meta, author) || allowances.readyAt(author) > meta.time)) return false;
   const overtakes = command!.stated === 0 && command!.entry?.flags.includes("overtakes") === true;
-  return !(overtakes && allowances.takeOvertake(author, logged.command));
+  return !(overtakes && allowances.takeOvertake(author, logged.command, user === SYSTEM));
 }

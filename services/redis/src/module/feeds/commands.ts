@@ -15,6 +15,7 @@ import {
   type Reply,
   rangedInteger,
   syntaxError,
+  userNameOf,
   utf8,
   word,
 } from "@quorate/machine";
@@ -144,7 +145,7 @@ function infoOf(context: CommandContext, journal: Projection): Reply {
     id: `${context.cluster.slice(0, 16)}-${journal.id}`,
     prefix: journal.prefixes[0]!,
     stream: streamOf(journal),
-    owner: utf8(feed.owner.name),
+    owner: utf8(userNameOf(feed.owner.name)),
     state: stateOf(context, journal),
     reason: stopOf(context, journal),
     entries: feed.count,
