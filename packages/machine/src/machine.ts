@@ -1,7 +1,7 @@
 // The state machine of the log. It applies commits, answers queries, and creates and restores snapshots. It is
 // deterministic: equal commits give equal replies, states and digests on all replicas.
 //
-// A commit first runs due deadlines, then its commands, then its upkeep. Each is a unit of work (run/pipeline.ts). A failed unit is undone
+// A commit first runs due deadlines, then its commands, then its background work. Each is a unit of work (run/pipeline.ts). A failed unit is undone
 // without effect on the others. Changes go to the store in batches, each with the commit index and the digests. When the
 // machine is opened again, the log has to supply the commits after the store's index.
 
@@ -50,6 +50,7 @@ import { isEvicting } from "./keys/eviction.ts";
 import { DeadlinePassed } from "./keys/keyspace.ts";
 import { isJournal, type ProjectionCensus } from "./keys/projections.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
+import { continueProjections, countUses, deliverNotes, evict, reclaim, runHook } from "./run/background-work.ts";
 import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
 import type { CommandTable } from "./run/kernel-context.ts";
 import type { JournalCounts, Module } from "./run/module.ts";
@@ -57,7 +58,6 @@ import { type OpenParts, openParts } from "./run/parts.ts";
 import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
 import { moduleOfProjection } from "./run/table.ts";
-import { continueProjections, countUses, deliverNotes, evict, reclaim, runHook } from "./run/upkeep.ts";
 import { STAGES } from "./stages.ts";
 import { type Digester, fastDigester } from "./store/digester.ts";
 import { type Digesters, Digests } from "./store/digests.ts";
@@ -87,8 +87,8 @@ export interface MachineOptions {
 
 /** Memory for records that the store also has. */
 const CACHE_BYTES = 128 * 1024 * 1024;
-/** Above this number, more commands in a commit do not increase its upkeep: deadlines and deleted collections. */
-const UPKEEP_COMMANDS_MAX = 2000;
+/** Above this number, more commands in a commit do not increase its background work: deadlines and deleted collections. */
+const BACKGROUND_COMMANDS_MAX = 2000;
 /**
  * Changes go to the store after each so many commits, so a restart applies no more of them again. By default these commits are
  * also the checkpoints, whose digests would otherwise write the changes without a pause.
@@ -394,8 +394,8 @@ export class Machine {
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
     const [{ garbageNext }, projectedBefore] = [meta, projections.steps];
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
-    const upkeepCount = Math.min(commandCount, UPKEEP_COMMANDS_MAX);
-    const count = deadlinesPerCommit + deadlinesPerCommand * upkeepCount;
+    const backgroundCount = Math.min(commandCount, BACKGROUND_COMMANDS_MAX);
+    const count = deadlinesPerCommit + deadlinesPerCommand * backgroundCount;
     const deadlines = (runsCommands: boolean, projectionSteps = projections.stepsPerCommit) =>
       runDueDeadlines(runner, { count, projectionSteps, runsCommands });
 
@@ -413,9 +413,9 @@ export class Machine {
     }
     // Large timers and large commands take turns. Otherwise a timer that sets itself again would stop a replica's writes for good.
     if (areTimersLast) {
-      const hadRoom = !budget.isSpent;
+      const hadBudget = !budget.isSpent;
       yield* deadlines(true);
-      meta.timersLast = hadRoom && budget.isSpent ? 1 : 0;
+      meta.timersLast = hadBudget && budget.isSpent ? 1 : 0;
     } else if (isSpentByTimers && replies.some((answers) => answers.includes(POSTPONED))) meta.timersLast = 1;
 
     const projected = projections.steps - projectedBefore;
@@ -433,7 +433,7 @@ export class Machine {
       yield* evict(runner, `${chainDigest}/eviction`, deadlinesPerCommit + log.savepoint, projectionSteps);
     if (projections.noteCount > 0) yield* deliverNotes(runner);
     // One command can remove many large values. Each of them is one entry of the garbage list.
-    yield* reclaim(runner, reclaimPerCommit + reclaimPerCommand * upkeepCount + meta.garbageNext - garbageNext);
+    yield* reclaim(runner, reclaimPerCommit + reclaimPerCommand * backgroundCount + meta.garbageNext - garbageNext);
     return replies;
   }
 

@@ -6,7 +6,7 @@ import { replay } from "./features/replies/replay.ts";
 import type { Runner } from "./run/runner.ts";
 import { afterLimit } from "./run/stages/after-limit.ts";
 import { allowance } from "./run/stages/allowance.ts";
-import { replyRoom } from "./run/stages/reply-room.ts";
+import { replyBudget } from "./run/stages/reply-budget.ts";
 import { skip } from "./run/stages/skip.ts";
 import { tenant } from "./run/stages/tenant.ts";
 import { watch } from "./run/stages/watch.ts";
@@ -15,7 +15,7 @@ import type { Stage } from "./run/work.ts";
 export const STAGES: readonly Stage<Runner>[] = [
   skip,
   allowance,
-  replyRoom,
+  replyBudget,
   admission,
   parts,
   replay,

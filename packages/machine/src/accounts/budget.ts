@@ -1,8 +1,9 @@
 // Meters all work, so that no legal input can stop a replica. The counts depend only on the log and the state, not on caches or
 // time: all replicas reject the same commands.
 //
-// Each unit of work has a finite meter. The commands of a commit also share a room. One command may need more than is left of it:
-// that is the commit's large command, and the room does not pay for it. A later command that needs more is postponed.
+// Each unit of work has a finite meter. Each commit also has a budget of steps and bytes, like the gas limit of a block. One command per
+// commit may exceed it, so that large commands do not starve; the commit budget does not pay for that command. A second such command is
+// postponed.
 import { ByteSet } from "../base/byte-map.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { OverBudget } from "../base/command-error.ts";
@@ -25,7 +26,7 @@ const STEPS_PER_OWN_WORD = 4;
 const OWN_STEPS_MAX = 200_000;
 /** Memory of a changed record besides its bytes, until it is in the store. */
 const RECORD_BYTES = 256;
-/** If the commands of a commit have written so many times its limit, further data is postponed: the memory would not suffice. */
+/** If the commands of a commit have written this many times its limit, further data is postponed: the memory would not suffice. */
 const OVERDRAFT = 2;
 /** A written record is also hashed and stored. */
 const WRITE_STEPS = 12;
@@ -38,7 +39,7 @@ const LOADED_BYTES_MIN = 32;
 const BYTES_PER_STEP = 128;
 const UNPACKED_PER_STEP = 4;
 
-/** After so many steps of a command, the budget calls `onLong`. */
+/** After this many steps of a command, the budget calls `onLong`. */
 const LONG_STEPS = 100_000;
 
 /** The highest limit of steps. Such a command takes about ten seconds. */
@@ -66,9 +67,9 @@ export interface Meter {
   /** Counts steps; by default one. A step takes about half a microsecond. */
   step(count?: number): void;
   /** Counts a loop over the bytes of strings. By default, a step pays for 128 bytes. */
-  readBytes(bytes: number, bytesPerStep?: number): void;
+  chargeScan(bytes: number, bytesPerStep?: number): void;
   /** Counts a small object that the unit keeps in memory, once for each `identity`. The first 1,024 of them are free. */
-  load(identity: unknown, bytes: number): void;
+  chargeMemory(identity: unknown, bytes: number): void;
   /** Counts objects that the running command may keep until it returns. They share the limit of its records. */
   build(bytes: number): void;
   /** Counts values of a record before they are unpacked. The reply counts them too, but only if the command succeeds. */
@@ -84,16 +85,16 @@ export interface StepLimit {
   exceeded(steps: number): ErrorReply;
 }
 
-/** How a unit of work relates to the room of its commit. */
-export type Grant =
-  /** A command of the log gets what is left of the room. If it needs more after the large command, it is postponed. */
+/** How a unit of work uses the commit budget. */
+export type BudgetClass =
+  /** A command of the log gets what is left of the commit budget. If it needs more after the large command, it is postponed. */
   | "share"
-  /** A stored command gets its whole limits, and the room counts it afterwards. Its caller first checks that there is room. */
+  /** A stored command gets its whole limits, and the commit budget counts it afterwards. Its caller first checks that budget. */
   | "whole"
-  /** A query has a room of its own. */
+  /** A query has a commit budget of its own. */
   | "query"
   /** Deadlines and hooks finish what commands have begun. They get the highest limits, and what those commands have used. */
-  | "upkeep";
+  | "background";
 
 export interface Cost {
   readonly steps: number;
@@ -104,7 +105,7 @@ const NO_COST: Cost = { steps: 0, bytes: 0 };
 const NO_WORDS: readonly ByteString[] = [];
 
 /** What the commands of a commit, or one query, have left together. */
-class Room {
+class CommitBudget {
   steps: number;
   bytes: number;
   readBytes: number;
@@ -153,7 +154,7 @@ class UnitBudget {
   ordinaryBytes = 0;
   /** The unit has its whole limits. Otherwise it is postponed if it exceeds them. */
   isWhole = true;
-  /** The room was spent when the unit began. */
+  /** The commit budget was spent when the unit began. */
   isLate = false;
   /** With fewer steps left, the unit is long. From then on 0. */
   longAt = 0;
@@ -164,17 +165,17 @@ class UnitBudget {
   builtBytes = 0;
   passive: Passive | undefined = undefined;
   /** Of an outermost command: what the units inside it have left together. */
-  inner: Room | undefined = undefined;
-  readonly grant: Grant;
+  inner: CommitBudget | undefined = undefined;
+  readonly budgetClass: BudgetClass;
   readonly limit: StepLimit;
   readonly parent: UnitBudget | undefined;
-  room: Room;
+  commitBudget: CommitBudget;
 
-  constructor(grant: Grant, limit: StepLimit, parent: UnitBudget | undefined, room: Room) {
-    this.grant = grant;
+  constructor(budgetClass: BudgetClass, limit: StepLimit, parent: UnitBudget | undefined, commitBudget: CommitBudget) {
+    this.budgetClass = budgetClass;
     this.limit = limit;
     this.parent = parent;
-    this.room = room;
+    this.commitBudget = commitBudget;
   }
 
   give(steps: number, bytes: number, readBytes: number, scriptBytes: number): void {
@@ -186,7 +187,7 @@ class UnitBudget {
   }
 }
 
-export const UPKEEP_LIMIT: StepLimit = { steps: STEP_LIMIT_MAX, exceeded: errors.upkeepSteps.reply };
+export const BACKGROUND_LIMIT: StepLimit = { steps: STEP_LIMIT_MAX, exceeded: errors.backgroundSteps.reply };
 /** For a fixed amount of work, and for the records that the kernel writes about a unit that has ended. */
 const AMPLE = 2 ** 40;
 
@@ -212,12 +213,15 @@ export class Budget implements Meter {
 
   constructor(config: MachineConfig) {
     this.#config = config;
-    this.#meter = this.#unit = this.#idle = new UnitBudget("upkeep", UPKEEP_LIMIT, undefined, new Room(config));
+    this.#meter =
+      this.#unit =
+      this.#idle =
+        new UnitBudget("background", BACKGROUND_LIMIT, undefined, new CommitBudget(config));
     this.#refillIdle();
   }
 
   beginCommit(): void {
-    this.#idle.room = new Room(this.#config);
+    this.#idle.commitBudget = new CommitBudget(this.#config);
     this.#refillIdle();
   }
 
@@ -237,7 +241,7 @@ export class Budget implements Meter {
 
   /** Whether the running work is a command. Its sender learns of a refusal; expiry and eviction cannot be refused. */
   get isInCommand(): boolean {
-    return this.#unit.grant !== "upkeep";
+    return this.#unit.budgetClass !== "background";
   }
 
   /** Steps that the running unit has used, without its passive journals. */
@@ -248,12 +252,12 @@ export class Budget implements Meter {
 
   /** Size of the records that the commands of this commit have written, up to what commands that are not large can write. */
   get writtenBytes(): number {
-    return Math.min(this.#unit.room.usedBytes, OVERDRAFT * this.#config.writtenBytesPerCommit);
+    return Math.min(this.#unit.commitBudget.usedBytes, OVERDRAFT * this.#config.writtenBytesPerCommit);
   }
 
   /** Whether the next command gets its whole limits. Otherwise it is postponed if it exceeds what it gets. */
   get mayBeLarge(): boolean {
-    return this.#unit.room.mayBeLarge;
+    return this.#unit.commitBudget.mayBeLarge;
   }
 
   /** Whether the running unit has its whole limits. */
@@ -263,87 +267,88 @@ export class Budget implements Meter {
 
   /** Whether work that can wait for the next commit should do so. */
   get isSpent(): boolean {
-    return this.#unit.room.isSpent;
+    return this.#unit.commitBudget.isSpent;
   }
 
   /** Whether this commit has read as many bytes of large records as it may. */
   get hasReadAll(): boolean {
-    return this.#unit.room.readBytes <= 0;
+    return this.#unit.commitBudget.readBytes <= 0;
   }
 
   /** The last command was the large one of this commit. */
   countAsLarge(): void {
-    this.#unit.room.mayBeLarge = false;
+    this.#unit.commitBudget.mayBeLarge = false;
   }
 
   /** Counts a record that the machine has read for a command, but outside of it. */
-  readOutside(bytes: number): void {
-    this.#unit.room.readBytes -= bytes;
+  chargeDiskReadOutside(bytes: number): void {
+    this.#unit.commitBudget.readBytes -= bytes;
   }
 
-  /** Gives a unit of work its meter, until `end`. A share has room to store `words`, unless others have taken much more than theirs. */
-  begin(grant: Grant, limit: StepLimit, words: readonly ByteString[] = NO_WORDS): void {
+  /** Gives a unit of work its meter, until `end`. A command may always store its `words`, unless the commit has far exceeded its budget. */
+  begin(budgetClass: BudgetClass, limit: StepLimit, words: readonly ByteString[] = NO_WORDS): void {
     const config = this.#config;
-    const room = grant === "query" ? new Room(config) : this.#unit.room;
-    const meter = new UnitBudget(grant, limit, this.#unit, room);
+    const commitBudget = budgetClass === "query" ? new CommitBudget(config) : this.#unit.commitBudget;
+    const meter = new UnitBudget(budgetClass, limit, this.#unit, commitBudget);
     this.#unit = this.#meter = meter;
-    if (grant === "upkeep") {
-      const bytes = Math.max(config.recordBytesPerCommand, DEFAULT_CONFIG.recordBytesPerCommand) + room.usedBytes;
-      meter.give(limit.steps + room.usedSteps, bytes, bytes, 0);
+    if (budgetClass === "background") {
+      const bytes =
+        Math.max(config.recordBytesPerCommand, DEFAULT_CONFIG.recordBytesPerCommand) + commitBudget.usedBytes;
+      meter.give(limit.steps + commitBudget.usedSteps, bytes, bytes, 0);
       return;
     }
     let bytes = 0;
     for (const word of words) bytes += word.length;
     const ownSteps = Math.min(OWN_STEPS_MAX, STEPS_PER_OWN_BYTE * bytes + STEPS_PER_OWN_WORD * words.length);
     const ownBytes = 2 * bytes + RECORD_BYTES * words.length;
-    const isExhausted = room.bytes - ownBytes < (1 - OVERDRAFT) * config.writtenBytesPerCommit;
-    meter.ordinarySteps = Math.max(room.steps, STEPS_MIN + ownSteps);
-    meter.ordinaryBytes = Math.max(room.bytes, BYTES_MIN + (isExhausted ? 0 : ownBytes));
-    if (grant !== "share") {
+    const isExhausted = commitBudget.bytes - ownBytes < (1 - OVERDRAFT) * config.writtenBytesPerCommit;
+    meter.ordinarySteps = Math.max(commitBudget.steps, STEPS_MIN + ownSteps);
+    meter.ordinaryBytes = Math.max(commitBudget.bytes, BYTES_MIN + (isExhausted ? 0 : ownBytes));
+    if (budgetClass !== "share") {
       meter.give(limit.steps, config.recordBytesPerCommand, config.readBytesPerCommit, SCRIPT_BYTES_MAX);
       return;
     }
-    meter.isWhole = room.mayBeLarge;
-    meter.isLate = room.isSpent;
+    meter.isWhole = commitBudget.mayBeLarge;
+    meter.isLate = commitBudget.isSpent;
     meter.give(
       meter.isWhole ? limit.steps : Math.min(limit.steps, meter.ordinarySteps),
       meter.isWhole ? config.recordBytesPerCommand : meter.ordinaryBytes,
-      Math.max(room.readBytes, READ_BYTES_MIN),
-      Math.max(room.scriptBytes, 0),
+      Math.max(commitBudget.readBytes, READ_BYTES_MIN),
+      Math.max(commitBudget.scriptBytes, 0),
     );
   }
 
   /** Ends the running unit, and counts its work. */
   end(): void {
     const meter = this.#unit;
-    const { passive, room } = meter;
+    const { passive, commitBudget } = meter;
     this.#unit = this.#meter = meter.parent!;
     // Work beyond the limit was refused before it was done.
     const steps = meter.stepsGranted - (meter.steps > 0 ? meter.steps : 0) + (passive?.extraSteps ?? 0);
     this.stepsUsed += steps;
     this.passiveSteps += passive?.steps ?? 0;
-    if (meter.grant === "upkeep") return;
+    if (meter.budgetClass === "background") return;
     const bytes = meter.bytesGranted - Math.max(0, meter.bytes) + (passive?.extraBytes ?? 0);
-    const isLarge = room.mayBeLarge && (steps > meter.ordinarySteps || bytes > meter.ordinaryBytes);
-    if (isLarge) room.mayBeLarge = false;
-    deduct(room, meter, isLarge ? NO_COST : { steps, bytes });
-    room.usedSteps += steps;
-    room.usedBytes += bytes;
+    const isLarge = commitBudget.mayBeLarge && (steps > meter.ordinarySteps || bytes > meter.ordinaryBytes);
+    if (isLarge) commitBudget.mayBeLarge = false;
+    deduct(commitBudget, meter, isLarge ? NO_COST : { steps, bytes });
+    commitBudget.usedSteps += steps;
+    commitBudget.usedBytes += bytes;
     const command = this.#outermostCommand;
-    if (command !== undefined) deduct((command.inner ??= new Room(this.#config)), meter, { steps, bytes });
+    if (command !== undefined) deduct((command.inner ??= new CommitBudget(this.#config)), meter, { steps, bytes });
   }
 
   get #outermostCommand(): UnitBudget | undefined {
     let found: UnitBudget | undefined;
-    for (let meter = this.#unit; meter.grant !== "upkeep"; meter = meter.parent!) found = meter;
+    for (let meter = this.#unit; meter.budgetClass !== "background"; meter = meter.parent!) found = meter;
     return found;
   }
 
   /**
-   * Call it before a command starts a unit with whole limits. If earlier commands have spent the room, the command is postponed. If
-   * its own earlier units have used as much, it fails.
+   * Call it before a command starts a unit with whole limits. If earlier commands have spent the commit budget, the command is
+   * postponed. If its own earlier units have used as much, it fails.
    */
-  checkRoom(): void {
+  checkCommitBudget(): void {
     const command = this.#outermostCommand;
     if (command?.isLate === true) throw new OverBudget(POSTPONED);
     if (command?.inner?.isSpent === true) throw new OverBudget(errors.tooMuchInnerWork.reply());
@@ -366,15 +371,15 @@ export class Budget implements Meter {
 
   /**
    * Runs a passive journal, which must not make the running unit fail. Returns undefined if it exceeds `most`; the caller then
-   * undoes it. The room and the payers count the work. If the room is too small for it, the unit is postponed. Without `most`,
-   * the work has a fixed size.
+   * undoes it. The commit budget and the payers count the work. If that budget is too small for it, the unit is postponed.
+   * Without `most`, the work has a fixed size.
    */
   runPassive<T>(rank: number, most: Cost | undefined, run: () => T): T | undefined {
     const [outer, { isWhole }] = [this.#meter, this.#unit];
     const passive = (this.#unit.passive ??= { steps: 0, extraSteps: 0, extraBytes: 0, byRank: [] });
     const steps = Math.min(most?.steps ?? AMPLE, isWhole ? AMPLE : outer.steps);
     const bytes = Math.min(most?.bytes ?? AMPLE, isWhole ? AMPLE : outer.bytes);
-    const meter = (this.#meter = new UnitBudget(outer.grant, outer.limit, outer, outer.room));
+    const meter = (this.#meter = new UnitBudget(outer.budgetClass, outer.limit, outer, outer.commitBudget));
     meter.give(steps, bytes, bytes, 0);
     meter.freeLoads = AMPLE;
     const longAt = (meter.longAt = outer.longAt === 0 ? 0 : Math.max(0, steps - LONG_STEPS + passive.steps));
@@ -396,7 +401,7 @@ export class Budget implements Meter {
         outer.steps -= usedSteps;
         outer.bytes -= usedBytes;
       }
-      this.readOutside(bytes - Math.max(0, meter.readBytes));
+      this.chargeDiskReadOutside(bytes - Math.max(0, meter.readBytes));
       if (meter.longAt !== longAt) outer.longAt = 0;
     }
   }
@@ -406,17 +411,17 @@ export class Budget implements Meter {
     const unit = this.#unit;
     const { grownBytes, passiveSteps, recordBytes, stepsUsed } = this;
     const command = this.#outermostCommand!;
-    const [kept, keptRoom, { inner }] = [{ ...unit }, { ...unit.room }, command];
+    const [kept, keptCommitBudget, { inner }] = [{ ...unit }, { ...unit.commitBudget }, command];
     unit.loaded &&= new Set(unit.loaded);
     unit.passive &&= { ...unit.passive, byRank: [...unit.passive.byRank] };
-    unit.room.records = new Map(unit.room.records);
-    unit.room.scripts &&= new ByteSet(unit.room.scripts);
-    command.inner &&= Object.assign(new Room(this.#config), command.inner);
+    unit.commitBudget.records = new Map(unit.commitBudget.records);
+    unit.commitBudget.scripts &&= new ByteSet(unit.commitBudget.scripts);
+    command.inner &&= Object.assign(new CommitBudget(this.#config), command.inner);
     try {
       return run();
     } finally {
       Object.assign(unit, kept);
-      Object.assign(unit.room, keptRoom);
+      Object.assign(unit.commitBudget, keptCommitBudget);
       Object.assign(this, { grownBytes, passiveSteps, recordBytes, stepsUsed });
       command.inner = inner;
     }
@@ -437,12 +442,12 @@ export class Budget implements Meter {
     if (this.onLong !== undefined) allowGlobals(this.onLong);
   }
 
-  readBytes(bytes: number, bytesPerStep: number = BYTES_PER_STEP): void {
+  chargeScan(bytes: number, bytesPerStep: number = BYTES_PER_STEP): void {
     this.step(Math.ceil(bytes / bytesPerStep));
   }
 
   /** Counts a large record as if it came from the disk. */
-  read(key: ByteString, bytes: number): void {
+  chargeDiskRead(key: ByteString, bytes: number): void {
     const meter = this.#meter;
     this.recordBytes += bytes;
     meter.readBytes -= bytes;
@@ -450,17 +455,17 @@ export class Budget implements Meter {
     if (meter.readBytes < 0)
       throw new OverBudget(meter.readBytesGranted < max ? POSTPONED : errors.commandReadBytes.reply(max));
     // Metrics and other readers outside of the log use the idle meter, on one replica only and also during a commit.
-    if (meter !== this.#idle) (meter.room.records ??= new Map()).set(key, bytes);
+    if (meter !== this.#idle) (meter.commitBudget.records ??= new Map()).set(key, bytes);
   }
 
-  /** As `read`, unless this commit or query has read the record before: then it is in the cache. */
-  readOnce(key: ByteString, bytes: number): void {
-    if (this.bytesRead(key) === 0) this.read(key, bytes);
+  /** As `chargeDiskRead`, unless this commit or query has read the record before: then it is in the cache. */
+  chargeDiskReadOnce(key: ByteString, bytes: number): void {
+    if (this.bytesRead(key) === 0) this.chargeDiskRead(key, bytes);
   }
 
   /** The size of a large record that this commit or query has read; 0 for others. */
   bytesRead(key: ByteString): number {
-    return this.#meter.room.records?.get(key) ?? 0;
+    return this.#meter.commitBudget.records?.get(key) ?? 0;
   }
 
   unpack(values = 1): void {
@@ -474,7 +479,7 @@ export class Budget implements Meter {
     const meter = this.#meter;
     const max = this.#config.recordBytesPerCommand;
     meter.builtBytes += bytes;
-    if (meter.builtBytes + meter.bytesGranted - meter.bytes > max && meter.grant !== "upkeep")
+    if (meter.builtBytes + meter.bytesGranted - meter.bytes > max && meter.budgetClass !== "background")
       throw new OverBudget(errors.commandRecordBytes.reply(max));
   }
 
@@ -489,7 +494,7 @@ export class Budget implements Meter {
   /** Counts a script as if no replica had compiled it before this commit. */
   useScript(source: ByteString): void {
     const meter = this.#meter;
-    const scripts = (meter.room.scripts ??= new ByteSet());
+    const scripts = (meter.commitBudget.scripts ??= new ByteSet());
     if (scripts.has(source)) return;
     if (source.length > meter.scriptBytes) {
       const mayFitLater = meter.scriptBytesGranted < SCRIPT_BYTES_MAX && source.length <= SCRIPT_BYTES_MAX;
@@ -513,7 +518,7 @@ export class Budget implements Meter {
   }
 
   /** The kernel calls it for each small record that it reads: a cache, or a short part of the record, can keep it in memory. */
-  load(identity: unknown, bytes: number): void {
+  chargeMemory(identity: unknown, bytes: number): void {
     const meter = this.#meter;
     if (--meter.freeLoads >= 0 || bytes < LOADED_BYTES_MIN) return;
     const loaded = (meter.loaded ??= new Set());
@@ -529,9 +534,9 @@ export class Budget implements Meter {
   }
 }
 
-function deduct(room: Room, meter: UnitBudget, { steps, bytes }: Cost): void {
-  room.steps -= steps;
-  room.bytes -= bytes;
-  room.readBytes -= meter.readBytesGranted - meter.readBytes;
-  room.scriptBytes -= meter.scriptBytesGranted - meter.scriptBytes;
+function deduct(commitBudget: CommitBudget, meter: UnitBudget, { steps, bytes }: Cost): void {
+  commitBudget.steps -= steps;
+  commitBudget.bytes -= bytes;
+  commitBudget.readBytes -= meter.readBytesGranted - meter.readBytes;
+  commitBudget.scriptBytes -= meter.scriptBytesGranted - meter.scriptBytes;
 }

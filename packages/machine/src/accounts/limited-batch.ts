@@ -23,8 +23,8 @@ export class LimitedBatch extends Batch {
     this.#budget.step(READ_STEPS);
     const record = super.get(key);
     if (record === undefined) return undefined;
-    if (record.length > SMALL_RECORD_BYTES) this.#budget.readOnce(key, record.length);
-    else this.#budget.load(key, record.length);
+    if (record.length > SMALL_RECORD_BYTES) this.#budget.chargeDiskReadOnce(key, record.length);
+    else this.#budget.chargeMemory(key, record.length);
     return record;
   }
 
@@ -34,8 +34,8 @@ export class LimitedBatch extends Batch {
     const entries = super.range({ ...range, bytesMax });
     this.#budget.step(READ_STEPS + RANGE_STEPS * entries.length);
     for (const [key, { length }] of entries) {
-      if (length > SMALL_RECORD_BYTES) this.#budget.read(key, length);
-      else this.#budget.load(key, length);
+      if (length > SMALL_RECORD_BYTES) this.#budget.chargeDiskRead(key, length);
+      else this.#budget.chargeMemory(key, length);
     }
     return entries;
   }

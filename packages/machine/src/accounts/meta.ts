@@ -76,7 +76,7 @@ export interface Meta extends Database {
   evictedCount: number;
   /** 1: the data exceeds the limit, and no key may be removed. Commands that add data are refused. */
   isFull: number;
-  /** 1: timers have left no room for a command, so they run after the commands of the next commit. */
+  /** 1: timers have spent the commit budget before a command, so they run after the commands of the next commit. */
   timersLast: number;
   /** The steps that one command may use; 0: the default. */
   stepsMax: number;

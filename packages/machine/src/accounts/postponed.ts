@@ -1,4 +1,4 @@
-// Commands that a commit has no room for. Such a command is not applied, and its author submits it again.
+// Commands that do not fit into the commit budget. Such a command is not applied, and its author submits it again.
 //
 // The author has usually submitted later commands, which must not overtake it. So the machine postpones all commands of that author
 // until the log contains the author's `RESUME`.

@@ -42,7 +42,7 @@ const WORDS = {
   replyWouldBeTooLarge: "ERR the reply would exceed the maximum of {0} bytes",
   commandSteps: "ERR the command exceeds the limit of {0} steps; split it, or raise the limit with STEPS.SET",
   userSteps: "ERR the command exceeds the limit of {0} steps for this user; split it, or raise STEPS with USER.SET",
-  upkeepSteps: "ERR the work exceeds the limit of {0} steps",
+  backgroundSteps: "ERR the work exceeds the limit of {0} steps",
   tooMuchInnerWork: "ERR the votes or hooks that the command runs exceed the limits of a commit; split the command",
   skipped: "ERR an operator skipped this work, because it stopped replicas",
   moduleSuspended:
@@ -52,7 +52,7 @@ const WORDS = {
   commandRecordBytes: "ERR the command exceeds the limit of {0} bytes of records in memory; split it",
   commandScriptBytes: "ERR the command exceeds the limit of {0} bytes of scripts; split it",
   stepLimit: "ERR a limit of steps must be 0, or from {0} to {1}",
-  postponed: "POSTPONED the commit has no room for the command; its author submits it again",
+  postponed: "POSTPONED the command does not fit into the commit budget; its author submits it again",
 
   // Large commands
   invalidPart: "ERR a part needs an id of at most {0} bytes, and a number below a count of at most {1}",

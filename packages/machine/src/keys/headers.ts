@@ -130,7 +130,7 @@ export class Headers {
     if (key.length > this.#keyBytesMax) return undefined;
     const header = this.#find(key);
     // The header of a missing key also stays in memory until the command ends.
-    this.#budget.load(header, key.length + contentBytes(header.entry) + OVERHEAD_BYTES);
+    this.#budget.chargeMemory(header, key.length + contentBytes(header.entry) + OVERHEAD_BYTES);
     return header.entry;
   }
 

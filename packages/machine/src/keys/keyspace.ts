@@ -200,7 +200,7 @@ export class Keyspace {
     if (typeof body === "string") return body;
     const key = bodyKey(body);
     // The size is known, so a command that exceeds its budget reads nothing.
-    this.#budget.readOnce(key, body.length);
+    this.#budget.chargeDiskReadOnce(key, body.length);
     const record = this.#batch.get(key);
     invariant(record !== undefined, "the record of a large value is missing");
     return record;

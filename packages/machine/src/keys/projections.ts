@@ -255,13 +255,13 @@ export class Projections {
   }
 
   /**
-   * The size that the output of a journal may have. The outputs share room of their own, as large as `maxmemory` and as the quota of a
-   * tenant. An output also gets an equal share that others have filled; they shrink with their next notes. Until then, the room is doubled.
+   * The size that the output of a journal may have. The outputs share a limit of their own, as large as `maxmemory` and as the quota of a
+   * tenant. An output also gets an equal share that others have filled; they shrink with their next notes. Until then, the limit is doubled.
    */
-  roomOf({ id, output }: Projection): number {
+  outputBytesMax({ id, output }: Projection): number {
     if (output === undefined) return Infinity;
     const { meta, tenants } = this.#parts;
-    const room = (limit: number, lists: Iterable<readonly Projection[]>): number => {
+    const shareOf = (limit: number, lists: Iterable<readonly Projection[]>): number => {
       if (limit === 0) return Infinity;
       let [left, count] = [limit, 1];
       for (const all of lists)
@@ -273,7 +273,7 @@ export class Projections {
       return Math.max(0, left, Math.min(Math.floor(limit / count), left + limit));
     };
     const quota = tenants.at(meta.database)?.bytes ?? 0;
-    return Math.min(room(quota, [this.all]), room(meta.dataBytesMax, meta.projections.values()));
+    return Math.min(shareOf(quota, [this.all]), shareOf(meta.dataBytesMax, meta.projections.values()));
   }
 
   /** Call it before the current database gets another keyspace, and `attachJournals` afterwards. The outputs must be gone by then. */

@@ -1,7 +1,7 @@
 // Makes a unit of work from a command.
 
 import { principalOf, SYSTEM } from "../access/principals.ts";
-import type { Grant } from "../accounts/budget.ts";
+import type { BudgetClass } from "../accounts/budget.ts";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { USER_AUTHORITY } from "../base/command.ts";
@@ -21,7 +21,7 @@ export function commandWork(
   context: Context,
   located: readonly ByteString[],
   { user, authority, via, author, start, now, aheadMs }: Origin,
-  grant: Grant,
+  budgetClass: BudgetClass,
   logged?: Work["logged"],
 ): Work {
   const { config, stepLimits, tenants, users } = context;
@@ -42,8 +42,8 @@ export function commandWork(
     database: tenant || stated,
     tenant,
     payer: logged === undefined ? undefined : author,
-    grant,
-    limit: grant === "query" ? stepLimits.ofQuery(user) : stepLimits.ofCommand(user, author, entry?.stepsMax),
+    budgetClass,
+    limit: budgetClass === "query" ? stepLimits.ofQuery(user) : stepLimits.ofCommand(user, author, entry?.stepsMax),
     replyBytesMax: config.replyBytesMax,
     command: { words, entry, stated },
     logged,

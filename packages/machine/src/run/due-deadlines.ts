@@ -40,7 +40,7 @@ export function kindOf({ commands }: KernelContext, { kind }: LaneName): Registe
   return found;
 }
 
-/** The log time from which the payers of a lane have steps. Upkeep does not wait for them. */
+/** The log time from which the payers of a lane have steps. Background work does not wait for them. */
 function readyAt(context: KernelContext, lane: Lane): Millis {
   const { allowances, suspensions, tenants } = context;
   const { module, payersOf, runsCommands } = kindOf(context, lane);

@@ -116,7 +116,17 @@ export type HostRecords = Pick<
 /** The projections and journals of the selected database. */
 export type HostProjections = Pick<
   Projections,
-  "all" | "stepsPerCommit" | "create" | "open" | "wake" | "drop" | "note" | "notesOf" | "keep" | "exempt" | "roomOf"
+  | "all"
+  | "stepsPerCommit"
+  | "create"
+  | "open"
+  | "wake"
+  | "drop"
+  | "note"
+  | "notesOf"
+  | "keep"
+  | "exempt"
+  | "outputBytesMax"
 >;
 
 /** The permissions of the running command, and the users. */

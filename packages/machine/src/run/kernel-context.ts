@@ -32,7 +32,7 @@ export interface KernelContext extends Omit<CommandContext, keyof KernelParts>, 
   check(words: Arguments, authority?: Authority): void;
   /** `found` is the result of `find`, if the caller has it. Only a command that cannot be nested itself may set `takesTransaction`. */
   call(words: Arguments, found?: TableEntry, takesTransaction?: boolean): Reply;
-  /** Runs a unit of work with its own savepoint and meter. Inside a command, call `budget.checkRoom` first. */
+  /** Runs a unit of work with its own savepoint and meter. Inside a command, call `budget.checkCommitBudget` first. */
   runTask(task: Task): Outcome;
   /** For deadlines: runs a stored command with the permissions and limits of a user. `words` may begin with a database. */
   runAs(user: string, via: Via, words: Arguments): Reply;

@@ -127,7 +127,7 @@ export interface DeadlineKind<Context = CommandContext> {
   /** `MODULE.WORD`. It is stored with each deadline. */
   readonly name: string;
   /**
-   * It runs commands that users have chosen. So it waits for room in a commit, and for the steps of its tenant and of the allowance
+   * It runs commands that users have chosen. So it waits for a commit with budget left, and for the steps of its tenant and of the allowance
    * that all such work shares. Other kinds do little work, and wait for neither.
    */
   readonly runsCommands?: boolean;

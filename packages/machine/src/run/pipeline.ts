@@ -32,7 +32,7 @@ function contain(work: Work, context: Executor): Outcome {
   const { budget, isOutermost } = context;
   const outer = context.meta.database;
   const before = isOutermost ? context.savepoints.mark() : context.savepoints.save();
-  budget.begin(work.grant, work.limit, work.command?.words);
+  budget.begin(work.budgetClass, work.limit, work.command?.words);
   try {
     context.databases.select(work.database);
     return { kind: "done", reply: work.run() };
@@ -40,7 +40,8 @@ function contain(work: Work, context: Executor): Outcome {
     context.savepoints.rollback(before);
     const error = withinReplyLimit(thrown, work);
     const isOverLimit = error instanceof OverBudget;
-    if (isOverLimit && (error.declared === POSTPONED || !budget.isWhole) && work.grant === "share") return POSTPONEMENT;
+    if (isOverLimit && (error.declared === POSTPONED || !budget.isWhole) && work.budgetClass === "share")
+      return POSTPONEMENT;
     return { kind: "failed", reply: failureOf(error, work.command?.words[0] ?? work.kind, context), isOverLimit };
   } finally {
     budget.end();

@@ -15,7 +15,7 @@ import type { Owner, Owners } from "../access/owners.ts";
 import { SYSTEM } from "../access/principals.ts";
 import type { StepLimits } from "../access/step-limits.ts";
 import type { Users } from "../access/users.ts";
-import { type Budget, type Meter, UPKEEP_LIMIT } from "../accounts/budget.ts";
+import { BACKGROUND_LIMIT, type Budget, type Meter } from "../accounts/budget.ts";
 import type { Deadlines } from "../accounts/deadlines.ts";
 import type { Meta } from "../accounts/meta.ts";
 import { POSTPONED } from "../accounts/postponed.ts";
@@ -241,8 +241,8 @@ export class Runner implements Executor {
       database: 0,
       tenant: 0,
       payer: undefined,
-      grant: "upkeep",
-      limit: UPKEEP_LIMIT,
+      budgetClass: "background",
+      limit: BACKGROUND_LIMIT,
       replyBytesMax: this.config.replyBytesMax,
       command: undefined,
       logged: undefined,
@@ -283,7 +283,7 @@ export class Runner implements Executor {
   }
 
   get isQuery(): boolean {
-    return this.#outermost.grant === "query";
+    return this.#outermost.budgetClass === "query";
   }
 
   get isOutermost(): boolean {
@@ -328,7 +328,7 @@ export class Runner implements Executor {
     this.#ordinal++;
     this.#random = undefined;
     this.workKind = work.command?.entry?.name ?? work.kind;
-    if (work.grant === "query") return;
+    if (work.budgetClass === "query") return;
     this.projections.transaction++;
     this.#observer.begun?.(this.workName, this.workKind);
   }
@@ -456,7 +456,7 @@ export class Runner implements Executor {
     found: TableEntry | undefined = this.find(words[0] ?? ""),
     takesTransaction = false,
   ): Reply {
-    if (this.#work.grant === "upkeep") return this.#callFromUpkeep(words, found);
+    if (this.#work.budgetClass === "background") return this.#callFromBackground(words, found);
     const { budget } = this;
     budget.step(CALL_STEPS);
     const before = isPlainRead(found) ? undefined : this.savepoints.save();
@@ -495,11 +495,11 @@ export class Runner implements Executor {
   }
 
   /** Clients choose the data and the functions that such a command meets. So it is a unit with its own limits. */
-  #callFromUpkeep(words: readonly ByteString[], found: TableEntry | undefined): Reply {
+  #callFromBackground(words: readonly ByteString[], found: TableEntry | undefined): Reply {
     const work = this.#work;
     const limit = this.stepLimits.ofCommand(work.user, this.#outermost.payer ?? NO_MEMBER, found?.stepsMax);
     const { database } = this.meta;
-    return this.#execute({ ...work, database, grant: "whole", limit, run: () => this.call(words, found) }).reply;
+    return this.#execute({ ...work, database, budgetClass: "whole", limit, run: () => this.call(words, found) }).reply;
   }
 
   rehearse<T>(run: () => T): T {
@@ -562,7 +562,7 @@ export class Runner implements Executor {
     if (Math.max(bytes, this.innerReplyBytes) > replyBytesMax)
       throw new OverBudget(errors.replyTooLarge.reply(replyBytesMax));
     // The digest of the commit covers the replies.
-    if (this.#depth === 0) this.budget.readBytes(bytes);
+    if (this.#depth === 0) this.budget.chargeScan(bytes);
   }
 
   #enterScript(): void {

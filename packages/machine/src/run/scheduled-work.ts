@@ -47,7 +47,7 @@ function attempt(context: KernelContext, run: () => void): Attempt {
   const [tenant, usage] = [tenants.at(meta.database), tenants.usageOf(meta.database)];
   const outcome = context.runTask({
     kind: "index",
-    grant: "whole",
+    budgetClass: "whole",
     limit: stepLimits.ofCommand(SYSTEM, NO_MEMBER),
     run() {
       run();

@@ -1,7 +1,7 @@
 // The terms on which a unit of work runs, and its outcome.
 
 import type { MemberNumber, Millis } from "@quorate/core";
-import type { Grant, StepLimit } from "../accounts/budget.ts";
+import type { BudgetClass, StepLimit } from "../accounts/budget.ts";
 import type { Authority } from "../base/command.ts";
 import type { ErrorReply, Reply } from "../base/reply.ts";
 
@@ -27,7 +27,7 @@ export interface Terms extends Origin {
   readonly tenant: number;
   /** The member that pays in Byzantine mode. The work may name another one while it runs. */
   payer: MemberNumber | undefined;
-  readonly grant: Grant;
+  readonly budgetClass: BudgetClass;
   readonly limit: StepLimit;
 }
 
@@ -42,5 +42,5 @@ export type Outcome =
   | { readonly kind: "done"; readonly reply: Reply }
   /** The work has not started, or it was undone. It is charged. */
   | { readonly kind: "failed"; readonly reply: ErrorReply; readonly isOverLimit: boolean }
-  /** The commit or the payer has no room. The work was undone, and its author submits it again. */
+  /** The commit budget is spent, or the payer has no steps. The work was undone, and its author submits it again. */
   | { readonly kind: "postponed"; readonly reply: ErrorReply };

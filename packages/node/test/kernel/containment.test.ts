@@ -5,7 +5,7 @@ import { Budget } from "@quorate/machine/internals";
 import { SEED, scaled } from "@quorate/test-kit";
 import { afterEach, expect, it } from "vitest";
 import { EXAMPLES, type Example, FAMILIES, userOf } from "./examples.ts";
-import { DEADLINE_LOADS, hostileUserOf, type Load, UPKEEP_LOADS } from "./loads.ts";
+import { BACKGROUND_LOADS, DEADLINE_LOADS, hostileUserOf, type Load } from "./loads.ts";
 import { DUE_MS, MODULES, World } from "./world.ts";
 
 const { begin, end, step } = Budget.prototype;
@@ -26,7 +26,8 @@ function runWithFault(kind: string, load: Load, faultAt: number) {
     begin(this: Budget, ...args: Parameters<typeof begin>) {
       // The work of `ann` has the same kinds, and must stay intact.
       if (depth++ === 0)
-        isOfKind = args[0] === "upkeep" && world.machine.lastWork.kind === kind && world.machine.lastWork.tenant !== 16;
+        isOfKind =
+          args[0] === "background" && world.machine.lastWork.kind === kind && world.machine.lastWork.tenant !== 16;
       begin.apply(this, args);
     },
     end(this: Budget) {
@@ -55,12 +56,12 @@ it("each registered family of commands, and each kind of deadline, hook and proj
   expect(Object.keys(DEADLINE_LOADS).sort()).toEqual([...commandTable(MODULES).deadlines.keys()].sort());
   const { modules } = new World().machine.commands;
   const hooks = modules.flatMap(({ name, endCommit }) => (endCommit ? `${name}.endCommit` : []));
-  expect(Object.keys(UPKEEP_LOADS)).toEqual(expect.arrayContaining(hooks));
+  expect(Object.keys(BACKGROUND_LOADS)).toEqual(expect.arrayContaining(hooks));
   // The loads create indexes and feeds.
   expect(modules.filter((each) => each.nextWork ?? each.journals).map(({ name }) => name)).toEqual(["redis", "search"]);
 });
 
-it.each(Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }))(
+it.each(Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }))(
   "work of the kind %s that throws is undone and suspended, and runs after a retry",
   (kind, load) => {
     const { calls } = runWithFault(kind, load, 0);
@@ -132,7 +133,7 @@ it.each(FAMILIES)("a command of the family %s that throws is undone", (family) =
 });
 
 it("a module whose hook has failed refuses writes and answers reads, until a retry has sealed its block", () => {
-  const { world } = runWithFault("ledger.endCommit", UPKEEP_LOADS["ledger.endCommit"]!, 1);
+  const { world } = runWithFault("ledger.endCommit", BACKGROUND_LOADS["ledger.endCommit"]!, 1);
   const send = `ETH.SEND ${world.wallet.sign({ to: world.wallet.address }).raw}`;
   const height = () => world.read("root", "ETH.QUERY", "eth_blockNumber", "[]");
   expect(world.as("root", send)).toContain("the module 'ledger' is suspended");
@@ -147,7 +148,7 @@ it("a module whose hook has failed refuses writes and answers reads, until a ret
 });
 
 it("a feed that has lost its notes starts again with all keys after a retry", () => {
-  const { world } = runWithFault("notes", UPKEEP_LOADS["notes"]!, 1);
+  const { world } = runWithFault("notes", BACKGROUND_LOADS["notes"]!, 1);
   world.must("root", "WORK.RETRY 1");
   world.passDeadlines(1000);
   const entries = world.read(

@@ -2,7 +2,7 @@
 import { MemoryStore } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
-import { DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf, UPKEEP_LOADS } from "./loads.ts";
+import { BACKGROUND_LOADS, DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf } from "./loads.ts";
 import { DUE_MS, World } from "./world.ts";
 
 /** Small commits, so that 60 deadlines are a backlog. */
@@ -24,7 +24,7 @@ function expectServedAfterTwoCommits(world: World, timers: number): void {
   expect(world.read("ann", "LOCK.HOLDER", "lock")).toContain("second");
 }
 
-const LOADS = Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS, ...FAMILY_LOADS });
+const LOADS = Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS, ...FAMILY_LOADS });
 
 // The load of eviction sets a limit for all tenants.
 it.each(LOADS.filter(([kind]) => kind !== "eviction"))(
@@ -38,7 +38,7 @@ it.each(LOADS.filter(([kind]) => kind !== "eviction"))(
 );
 
 // A tenth of the default limits.
-it.each(Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }))(
+it.each(Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }))(
   "in Byzantine mode, a member serves its clients while the cluster works off the %s that it has logged",
   (_, load) => {
     const world = new World({ stepsPerSecond: 200_000, stepsPerCommit: 100_000 }, new MemoryStore(), true);

@@ -1,7 +1,7 @@
 // Runs the worst inputs on a machine with a sixteenth of the default limits, and prints the name of each before it runs.
 import { DEFAULT_CONFIG, type Entry, MemoryStore, type Range, type Write } from "@quorate/machine";
 import { copiesOf, EXAMPLES, userOf } from "./examples.ts";
-import { DEADLINE_LOADS, hostileUserOf, UPKEEP_LOADS } from "./loads.ts";
+import { BACKGROUND_LOADS, DEADLINE_LOADS, hostileUserOf } from "./loads.ts";
 import { DUE_MS, World } from "./world.ts";
 import { type Input, inputsOf, productsOf } from "./worst.ts";
 
@@ -85,7 +85,7 @@ function run({ lines, name }: Input, user: string, family: string): void {
 
 const isChosen = (at: number): boolean => (at + seed) % stride === 0;
 
-for (const [kind, load] of Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS })) {
+for (const [kind, load] of Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS })) {
   const world = start(`the load of ${kind}`);
   world.filler = "x".repeat(CONFIG.valueBytesMax);
   for (let copy = 0; copy < COPIES; copy += 8) load.arm(world, hostileUserOf(load), 8);

@@ -2,7 +2,7 @@
 import { DEFAULT_CONFIG, OK, type Reply } from "@quorate/machine";
 import { splitLine } from "@quorate/test-kit/driver";
 import { EXAMPLES, userOf, type Words } from "./examples.ts";
-import { DEADLINE_LOADS, UPKEEP_LOADS } from "./loads.ts";
+import { BACKGROUND_LOADS, DEADLINE_LOADS } from "./loads.ts";
 import { World } from "./world.ts";
 import { inputsOf, productsOf } from "./worst.ts";
 
@@ -23,7 +23,9 @@ class Recorder extends World {
 
 /** Without an end. Each load or product of large inputs is followed by some of the inputs from examples. */
 export function* worstInputs(seed: number): Generator<readonly Words[], never> {
-  const loads = Object.values({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }).filter((load) => load.isOutsideTenants !== true);
+  const loads = Object.values({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }).filter(
+    (load) => load.isOutsideTenants !== true,
+  );
   const examples = EXAMPLES.filter((example) => userOf(example) === "eve" && example.command.blocks === undefined);
   const products = productsOf(DEFAULT_CONFIG);
   for (let turn = seed; ; turn++) {

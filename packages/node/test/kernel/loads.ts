@@ -152,7 +152,7 @@ export const FAMILY_LOADS: Readonly<Record<string, Load>> = Object.fromEntries(
 const LARGE = "word ".repeat(2000);
 
 /** By the kind of work. It runs in the commit of the last command. */
-export const UPKEEP_LOADS: Readonly<Record<string, Load>> = {
+export const BACKGROUND_LOADS: Readonly<Record<string, Load>> = {
   projection: {
     arm(world, user, count) {
       world.many(user, count, (name) => ["HSET", name, "text", LARGE, "other", world.filler]);

@@ -4,11 +4,11 @@ import { SEED, scaled } from "@quorate/test-kit";
 import { encoded } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { copiesOf, EXAMPLES, type Example, grown, subjectsOf, userOf, withWord } from "./examples.ts";
-import { DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf, UPKEEP_LOADS } from "./loads.ts";
+import { BACKGROUND_LOADS, DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf } from "./loads.ts";
 import { DUE_MS, World } from "./world.ts";
 
 const CONFIG = { deadlinesPerCommit: 3, stepsPerCommit: 20_000, reclaimPerCommit: 8 };
-const LOADS = Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS, ...FAMILY_LOADS });
+const LOADS = Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS, ...FAMILY_LOADS });
 const USERS = ["eve", "mallory"];
 
 const dropUsers = (world: World): void => {

@@ -46,7 +46,7 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
   const long = counter("long_commands_total", "Commands and reads that used more than 100,000 steps.");
   const postponed = counter(
     "postponed_commands_total",
-    "Times that the replica submitted a command again, because a commit had no room for it or an earlier one.",
+    "Times that the replica submitted a command again, because it or an earlier one did not fit into the commit budget.",
   );
   const divergence = counter(
     "divergence_total",

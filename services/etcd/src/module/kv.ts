@@ -119,7 +119,7 @@ class Execution {
     if (target === "KEY") return found.key;
     if (target !== "VALUE")
       return target === "VERSION" ? found.version : target === "CREATE" ? found.createRevision : found.modRevision;
-    this.#store.context.meter.readBytes(found.valueBytes);
+    this.#store.context.meter.chargeScan(found.valueBytes);
     return this.#store.valueOf(found);
   }
 
@@ -198,7 +198,7 @@ class Execution {
       count++;
       if (found.length >= wanted || !isWithin(each, bounds)) continue;
       meter.step(COLLECTED_STEPS);
-      meter.load(each, VERSION_BYTES + each.key.length);
+      meter.chargeMemory(each, VERSION_BYTES + each.key.length);
       found.push(each);
       work += RETURNED_WORK - 1;
       // The reply reads the value later.
@@ -213,7 +213,7 @@ class Execution {
     const sign = order === "DESCEND" ? -1 : 1;
     const rounds = 32 - Math.clz32(found.length);
     const withFields = found.map((each) => {
-      this.#store.context.meter.readBytes(rounds * (32 + (target === "VALUE" ? each.valueBytes : 0)));
+      this.#store.context.meter.chargeScan(rounds * (32 + (target === "VALUE" ? each.valueBytes : 0)));
       return [each, this.#fieldOf(each, target)] as const;
     });
     return withFields

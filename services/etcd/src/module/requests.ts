@@ -167,7 +167,7 @@ export function checkDistinctWrites(operations: readonly Request[], meter: Meter
     each.kind === "DELETE" && each.range.to !== undefined ? each.range : [],
   );
   const addPut = (key: ByteString): void => {
-    meter.readBytes((1 + deletions.length) * (16 + key.length));
+    meter.chargeScan((1 + deletions.length) * (16 + key.length));
     if (puts.has(key) || deletions.some((range) => contains(range, key))) throw errors.duplicateKey();
     puts.add(key);
   };

@@ -66,7 +66,7 @@ export class Permits {
       : context.access.permitsKey(command, prefixOf(range), access === "read" ? "prefix" : "prefix-both");
     if (byRules) return true;
     const ranges = (this.#ofRoles ??= this.#readRoles())[access];
-    context.meter.readBytes(ranges.length * (16 + range.from.length));
+    context.meter.chargeScan(ranges.length * (16 + range.from.length));
     return isCovered(range, ranges);
   }
 

@@ -38,7 +38,7 @@ const secretsOf = ({ nopass, passwords, tokens }: User): string => [String(nopas
 export const markOf = (user: User): ByteString => sha1(secretsOf(user));
 
 function hasMark({ meter }: CommandContext, user: User, mark: ByteString): boolean {
-  meter.readBytes(secretsOf(user).length, SHA1_BYTES_PER_STEP);
+  meter.chargeScan(secretsOf(user).length, SHA1_BYTES_PER_STEP);
   // Any client could compute the mark of a user that signs in only with a certificate.
   return (user.nopass || user.passwords.length + user.tokens.length > 0) && markOf(user) === mark;
 }

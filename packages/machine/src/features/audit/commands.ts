@@ -63,7 +63,7 @@ function read(context: KernelContext, [name, cursorWord, ...rest]: Arguments): R
     seen++
   ) {
     const entry = readEntry(context, trail, number);
-    context.budget.readBytes(entry.length);
+    context.budget.chargeScan(entry.length);
     if (entry.toLowerCase().includes(wanted)) found.push(bulk(entry));
     bytes += entry.length;
     number += step;

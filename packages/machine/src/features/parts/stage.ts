@@ -17,6 +17,6 @@ export const parts: Stage<Runner> = (work, context, next) => {
   const whole = notAfter > inner.notAfter && inner.clientSignature === undefined ? { ...inner, notAfter } : inner;
   const { replyBytesMax } = work;
   // The parts are gone, so the command must not be postponed.
-  const unit = { ...loggedWork(context, whole, 0, work), grant: "whole", replyBytesMax } as const;
+  const unit = { ...loggedWork(context, whole, 0, work), budgetClass: "whole", replyBytesMax } as const;
   return admission(context.become(unit), context, next);
 };

@@ -10,7 +10,7 @@ export const admission: Stage<Runner> = (work, context, next) => {
   if (logged === undefined) return next(work);
   const { clientSignature, stamp } = logged.command;
   // A command that came in parts is never one that replicas write for themselves.
-  const isDirect = work.grant === "share" && command!.stated === 0;
+  const isDirect = work.budgetClass === "share" && command!.stated === 0;
   const verdict =
     context.members.isByzantine || clientSignature !== undefined
       ? admit(context, work.author, logged.command, isDirect ? command!.entry : undefined)

@@ -8,7 +8,7 @@ import { errors } from "../../base/errors.ts";
 import type { ErrorReply } from "../../base/reply.ts";
 import { POSTPONEMENT } from "../../run/pipeline.ts";
 import type { Runner } from "../../run/runner.ts";
-import { SHORT_REPLY_BYTES } from "../../run/stages/reply-room.ts";
+import { SHORT_REPLY_BYTES } from "../../run/stages/reply-budget.ts";
 import { refusal, type Stage, type Work } from "../../run/work.ts";
 import { type Session, Sessions } from "./sessions.ts";
 

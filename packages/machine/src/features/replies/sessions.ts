@@ -149,13 +149,13 @@ export class Sessions {
     if (budget.hasReadAll) return POSTPONED;
     const known = this.#outcomes.get(outcomeKey(id, sequence));
     if (known !== undefined) {
-      budget.readOutside(known.length);
+      budget.chargeDiskReadOutside(known.length);
       return known.length > replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known.slice(1));
     }
     const acknowledged = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
     const reply = this.#runNew(id, acknowledged, sequence, start, isLate, run);
     // Afterwards: a command in parts needs the whole allowance, because it must not be postponed.
-    budget.readOutside(session.replyBytes - acknowledged.replyBytes);
+    budget.chargeDiskReadOutside(session.replyBytes - acknowledged.replyBytes);
     return reply;
   }
 

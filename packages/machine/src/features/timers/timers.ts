@@ -71,7 +71,7 @@ export const timerRuns: BuiltInDeadline = {
     const { owner, words: packed } = cancelTimer(context, name)!;
     const words = [...packed];
     const reply = context.runAs(context.owners.userOf(owner), "timer", words);
-    context.budget.readOutside(payloadBytes(words));
+    context.budget.chargeDiskReadOutside(payloadBytes(words));
     context.log.record(
       reply.kind === "error" ? "timer_failed" : "timer",
       tenantPrefix(context.meta.database) + name,

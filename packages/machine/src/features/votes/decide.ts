@@ -33,12 +33,12 @@ type Verdict = "approved" | "rejected" | "expired";
 /** To read the commands of a vote, or to compute its median. The sizes of a vote keep the work below it. */
 const PREPARATION: StepLimit = { steps: MEDIAN_STEPS_MAX, exceeded: pollErrors.voteSteps.reply };
 
-/** `agreed` is the value that has won. If the commit has no room for the work, the deciding ballot is postponed. */
+/** `agreed` is the value that has won. If the commit budget is spent, the deciding ballot is postponed. */
 export function decide(context: KernelContext, poll: Poll, verdict: Verdict, agreed?: ByteString): Ending {
   const { budget } = context;
   const needsMedian = poll.rule === "median" && verdict === "approved";
   const motion = budget.child(PREPARATION, () => readMotion(context, poll.id));
-  if (needsMedian || motion.onApproval.length + motion.onRejection.length > 0) budget.checkRoom();
+  if (needsMedian || motion.onApproval.length + motion.onRejection.length > 0) budget.checkCommitBudget();
   const median = (): ByteString => medianOf(budget, readBallots(context, poll.id), poll.length);
   const result = needsMedian ? budget.child(PREPARATION, median) : agreed;
   // The commands can read the verdict and the result.
@@ -70,7 +70,7 @@ function runCommands(context: KernelContext, poll: Poll, motion: Motion, verdict
     start,
     now: start,
     database: motion.database,
-    grant: "whole",
+    budgetClass: "whole",
     limit: limitOf(context, user, authority),
     run() {
       for (const words of commands) runOrAbort(context, words);

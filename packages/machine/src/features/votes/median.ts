@@ -16,7 +16,7 @@ export const MEDIAN_STEPS_MAX: number = 2 * NUMBER_STEPS * NUMBERS_MAX;
 
 /** Throws unless the value consists of `length` finite numbers. */
 export function checkVector(budget: Budget, value: ByteString, length: number): void {
-  budget.readBytes(value.length);
+  budget.chargeScan(value.length);
   const numbers = value.split(",", length + 1);
   budget.step(numbers.length);
   if (numbers.length !== length) throw pollErrors.ballotLength(length);

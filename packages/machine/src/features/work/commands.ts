@@ -8,10 +8,10 @@ import { DeclaredError } from "../../base/command-error.ts";
 import { errors, shown } from "../../base/errors.ts";
 import { array, bulk, bulkOrNull, integer, type Reply } from "../../base/reply.ts";
 import { isJournal } from "../../keys/projections.ts";
+import { type Hook, hookTask } from "../../run/background-work.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { discard } from "../../run/release.ts";
 import { moduleOfProjection } from "../../run/table.ts";
-import { type Hook, hookTask } from "../../run/upkeep.ts";
 
 const numberArgument = (arg: string): number => rangedInteger(arg, 0, 2 ** 47);
 
@@ -25,7 +25,7 @@ function retry(context: KernelContext, suspension: Suspension): void {
   const projection = projectionOf(context, suspension);
   if (isDeadlineKey(subject)) context.deadlines.add(deadlineOf(subject));
   else if (module !== undefined) {
-    context.budget.checkRoom();
+    context.budget.checkCommitBudget();
     const outcome = context.runTask(hookTask(context, module, kind.slice(module.name.length + 1) as Hook));
     if (outcome.kind !== "done") throw new DeclaredError(outcome.reply);
   } else if (projection !== undefined)

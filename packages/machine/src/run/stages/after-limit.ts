@@ -1,6 +1,6 @@
 // Runs `afterLimit` of a command that a limit has ended and undone.
 
-import { UPKEEP_LIMIT } from "../../accounts/budget.ts";
+import { BACKGROUND_LIMIT } from "../../accounts/budget.ts";
 import { checkDatabase } from "../command-work.ts";
 import type { BuiltInCommand } from "../kernel-context.ts";
 import type { Runner } from "../runner.ts";
@@ -8,7 +8,7 @@ import type { Stage } from "../work.ts";
 
 export const afterLimit: Stage<Runner> = (work, context, next) => {
   const outcome = next(work);
-  if (work.grant === "query") return outcome;
+  if (work.budgetClass === "query") return outcome;
   if (outcome.kind !== "failed" || !outcome.isOverLimit || work.command?.entry?.afterLimit === undefined)
     return outcome;
   const { entry, words } = work.command;
@@ -17,8 +17,8 @@ export const afterLimit: Stage<Runner> = (work, context, next) => {
   // The limit may have ended the command before its checks, so they run again. The steps suffice to hash the largest command.
   return next({
     ...work,
-    grant: "whole",
-    limit: UPKEEP_LIMIT,
+    budgetClass: "whole",
+    limit: BACKGROUND_LIMIT,
     run() {
       checkDatabase(work);
       return context.runCommand(words, { ...entry, run });

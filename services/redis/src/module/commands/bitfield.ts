@@ -150,7 +150,7 @@ function bitfield(context: CommandContext, key: ByteString, operations: readonly
   if (length > config.valueBytesMax) throw kernelErrors.stringTooLong();
   const start = operations.reduce((least, { offset }) => Math.min(least, Math.floor(offset / 8)), length);
   const end = Math.min(length, Math.max(start, ...bytesNeeded(operations)));
-  context.meter.readBytes(end - start);
+  context.meter.chargeScan(end - start);
   context.meter.step(OPERATION_STEPS * operations.length);
   const before = value.slice(start, end).padEnd(end - start, "\0");
   const bytes = bytesOf(before);

@@ -116,7 +116,7 @@ export const bitCommands: CommandFamily = {
         checkRange(range);
         const value = keys.readString(key!);
         if (value === undefined) return integer(0);
-        meter.readBytes(value.length);
+        meter.chargeScan(value.length);
         if (start < 0 && end < 0 && start > end) return integer(0);
         return integer(countBits(value, bitRange(range, value.length)));
       },
@@ -140,7 +140,7 @@ export const bitCommands: CommandFamily = {
         if (combine === undefined && name !== "not") throw syntaxError();
         if (name === "not" && sources.length !== 1) throw errors.bitopNotSources();
         const values = sources.map((source) => keys.readString(source) ?? "");
-        meter.readBytes(values.reduce((bytes, { length }) => bytes + length, 0));
+        meter.chargeScan(values.reduce((bytes, { length }) => bytes + length, 0));
         const result =
           combine === undefined
             ? byteString(bytesOf(values[0]!).map((byte) => ~byte))
@@ -170,7 +170,7 @@ export const bitCommands: CommandFamily = {
         checkRange(range);
         const value = keys.readString(key!);
         if (value === undefined) return integer(bit === 1 ? -1 : 0);
-        meter.readBytes(value.length);
+        meter.chargeScan(value.length);
         const within = bitRange(range, value.length);
         const found = findBit(value, within, bit);
         const isOpen = bit === 0 && range.length < 2 && within.count > 0;

@@ -49,7 +49,7 @@ function restore(context: CommandContext, [key, ttl, dump, ...options]: Argument
   if (!replace && before !== undefined) throw errors.busyKey();
   if (int64(ttl!) < 0n) throw errors.restoreTtl();
   // The checksum, and reading the elements.
-  context.meter.readBytes(2 * dump!.length);
+  context.meter.chargeScan(2 * dump!.length);
   const content = unsealed(dump!);
   const document = readDocument(context, content);
   const value = document ?? readValue(context, content);
@@ -86,7 +86,7 @@ export const dumpCommands: readonly CommandDefinition[] = [
       const entry = context.keys.read(key!);
       if (entry === undefined) return NULL;
       const value = writeValue(context, entry);
-      context.meter.readBytes(2 * value.length);
+      context.meter.chargeScan(2 * value.length);
       return bulk(sealed(value, versionOf(value)));
     },
   },

@@ -228,7 +228,7 @@ export const hyperLogLogCommands: CommandFamily = {
       ],
       run({ meter, keys }, [key, ...elements]) {
         meter.step(SKETCH_STEPS + ELEMENT_STEPS * elements.length);
-        meter.readBytes(
+        meter.chargeScan(
           elements.reduce((bytes, { length }) => bytes + length, 0),
           SHA1_BYTES_PER_STEP,
         );

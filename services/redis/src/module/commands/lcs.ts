@@ -121,7 +121,7 @@ export const lcsCommand: CommandDefinition = {
     const right = stringOf(context, second!);
     const { form, shortest, withLength } = lcsOptions(args);
     if (4 * (left.length + 1) * (right.length + 1) > context.config.valueBytesMax) throw errors.lcsMemory();
-    context.meter.readBytes((left.length + 1) * (right.length + 1));
+    context.meter.chargeScan((left.length + 1) * (right.length + 1));
     const { length, matches } = commonSubsequence(left, right);
     if (form === "length") return integer(length);
     if (form === "text") {

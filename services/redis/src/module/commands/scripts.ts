@@ -113,7 +113,7 @@ function checkMemory({ keys }: CommandContext, flags: readonly ByteString[]): bo
  * each script is compiled at the cost of the command that brought it.
  */
 function prepare({ meter }: CommandContext, source: ByteString, isKnown: boolean): void {
-  meter.readBytes(source.length, SHA1_BYTES_PER_STEP);
+  meter.chargeScan(source.length, SHA1_BYTES_PER_STEP);
   if (!isKnown) meter.step(Math.ceil(source.length * COMPILE_STEPS));
 }
 
@@ -290,7 +290,7 @@ const POLICIES = ["flush", "append", "replace"];
 
 function restoreLibraries(context: CommandContext, dump: ByteString, policy: string): void {
   if (!POLICIES.includes(policy)) throw errors.restorePolicy();
-  context.meter.readBytes(dump.length);
+  context.meter.chargeScan(dump.length);
   const reader = new DumpReader(unsealed(dump), context);
   if (policy === "flush") context.scripts.removeLibraries();
   while (!reader.done) {

@@ -77,7 +77,7 @@ function lookUpOf(context: CommandContext, pattern: ByteString): LookUp {
   return (element) => {
     const key = before + element + after;
     if (key.length > config.keyBytesMax) return undefined;
-    meter.readBytes(key.length);
+    meter.chargeScan(key.length);
     const entry = keys.read(key);
     if (entry?.type !== (field === undefined ? "string" : "hash")) return undefined;
     return field === undefined ? keys.bodyOf(entry) : fieldValue(context, keys.open(entry), field);
@@ -139,7 +139,7 @@ function sortedElements(context: CommandContext, entry: KeyEntry, options: SortO
   const alpha = options.alpha || keepsOrder;
   const weighted = elementsOf(context, entry, { offset: 0, limit: -1, descending: false }).map((element): Weighted => {
     const text = lookUp(element);
-    context.meter.readBytes(1 + element.length + (text?.length ?? 0));
+    context.meter.chargeScan(1 + element.length + (text?.length ?? 0));
     return { element, weight: alpha ? text : text === undefined ? 0 : weightOf(text) };
   });
   weighted.sort(descending ? (left, right) => compareWeighted(right, left) : compareWeighted);

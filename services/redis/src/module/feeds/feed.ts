@@ -96,7 +96,7 @@ export function streamSize({ keys }: CommandContext, journal: Projection): { siz
 
 /** The limit for the size of the stream. A quota or `maxmemory` can lower it for a feed that trims. */
 export function bytesMaxOf(context: CommandContext, journal: Projection): number {
-  return Math.max(1, Math.min(feedOf(journal).bytesMax, context.projections.roomOf(journal)));
+  return Math.max(1, Math.min(feedOf(journal).bytesMax, context.projections.outputBytesMax(journal)));
 }
 
 /** The used share of the lower limit, with the changes of this commit. */

@@ -37,7 +37,7 @@ import {
 import { DEFER, entryFields, isBookkeeping, READY, RESET, STOP } from "./format.ts";
 import { isRecorded, KeyWriter } from "./key-writer.ts";
 
-/** The copy leaves the rest of a feed's room to new changes. */
+/** The copy leaves the rest of a feed's capacity to new changes. */
 export const COPY_SHARE = 0.5;
 const SCANNED_KEYS = 64;
 const KEY_STEPS = 8;
@@ -48,7 +48,7 @@ const SMALL_KEY_BYTES = 8192;
 /** For the names of the deferred keys, each with `DEFERRED_KEY_BYTES`. With more of them, the feed copies all keys again. */
 const DEFERRED_BYTES_MAX = 4096;
 const DEFERRED_KEY_BYTES = 64;
-/** Trimming reads the entries. So a stream adapts to a smaller room over several commits. */
+/** Trimming reads the entries. So a stream adapts to a lower limit over several commits. */
 const SHRINK_BYTES_MAX = 4 * 1024 * 1024;
 const START: Copy = { next: u48(0), part: undefined };
 
@@ -178,7 +178,7 @@ function writePartialChange(
 /** Copies keys until the steps are used, the stream has no room, or a key is larger than `bytesMax`. Returns the steps. */
 function copyKeys(context: CommandContext, journal: Projection, stepsMax: number, bytesMax = Infinity): number {
   const start = feedOf(journal).copy!;
-  const room = bytesMaxOf(context, journal);
+  const capacity = bytesMaxOf(context, journal);
   let steps = 0;
   const pause = (copy: Copy): number => {
     updateFeed(context, journal, { copy });
@@ -192,7 +192,7 @@ function copyKeys(context: CommandContext, journal: Projection, stepsMax: number
       const next = memberKey(key);
       if (!key.startsWith(journal.prefixes[0]!) || isBookkeeping(key) || !isRecorded(entry)) continue;
       const from = next === start.next ? start.part : undefined;
-      if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || fullness(context, journal, room) >= COPY_SHARE)
+      if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || fullness(context, journal, capacity) >= COPY_SHARE)
         return pause({ next, part: from });
       const writer = new KeyWriter(context, journal, key);
       const part = writer.writeWhole(entry, from, stepsMax - steps);
@@ -266,10 +266,10 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
     if (words[0] === RESET) lastReset = `${time}-${count}`;
   }
   if (!feed.refuses) {
-    const room = Math.max(context.projections.roomOf(journal), bytesBefore - SHRINK_BYTES_MAX);
+    const capacity = Math.max(context.projections.outputBytesMax(journal), bytesBefore - SHRINK_BYTES_MAX);
     // The last entry may exceed only the feed's own limit.
     stream.trimWhile(
-      (length, bytes) => length > feed.lengthMax || bytes > room || (length > 1 && bytes > feed.bytesMax),
+      (length, bytes) => length > feed.lengthMax || bytes > capacity || (length > 1 && bytes > feed.bytesMax),
     );
   }
   stream.save(context, key, "xadd");

@@ -105,7 +105,7 @@ export class DumpReader extends ByteReader {
     const compressed = this.length();
     const size = this.length();
     if (size > Math.min(valueBytesMax, EXPANSION_MAX * compressed)) throw errors.badFormat();
-    this.#context.meter.readBytes(size);
+    this.#context.meter.chargeScan(size);
     this.#context.meter.build(size);
     return decompress(this.take(compressed), size);
   }

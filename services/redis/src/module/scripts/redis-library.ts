@@ -128,7 +128,7 @@ export function createRedisLibrary(
       if (args.length !== 1) throw new LibraryError(errors.sha1Arguments.reply());
       const hashed = typeof text === "number" ? textOf(text) : typeof text === "string" ? text : "";
       return charged(() => {
-        running().context.meter.readBytes(hashed.length, SHA1_BYTES_PER_STEP);
+        running().context.meter.chargeScan(hashed.length, SHA1_BYTES_PER_STEP);
         return sha1(hashed);
       });
     },

@@ -1,4 +1,4 @@
-// The work after the commands of a commit: projections, the hooks of modules, eviction and garbage. Each step is a unit of work. Work
+// The background work after the commands of a commit: projections, the hooks of modules, eviction and garbage. Each step is a unit of work. Work
 // that fails would fail in each later commit, so it is suspended.
 
 import type { Projection } from "../accounts/meta.ts";

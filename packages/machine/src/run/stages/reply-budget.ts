@@ -9,7 +9,7 @@ export const SHORT_REPLY_BYTES = 1024;
 /** To unpack a kept reply, and to hash it. */
 const KEPT_BYTES_PER_STEP = 32;
 
-export const replyRoom: Stage<Runner> = (work, context, next) => {
+export const replyBudget: Stage<Runner> = (work, context, next) => {
   if (work.logged === undefined) return next(work);
   const { allowances, budget, config } = context;
   const { mayBeLarge, stepsUsed } = budget;
