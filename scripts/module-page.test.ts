@@ -22,8 +22,8 @@ describe("the interface of modules", () => {
     expect(namesOf("Meter", "accounts/budget.ts")).toHaveLength(9);
   });
 
-  it("has no savepoints, tenants or allowances", () => {
-    const parts = ["allowances", "budget", "meta", "savepoints", "tenants"] as const;
+  it("has no savepoints, tenants or rate limits", () => {
+    const parts = ["rateLimits", "budget", "meta", "savepoints", "tenants"] as const;
     expectTypeOf<Extract<keyof CommandContext, (typeof parts)[number]>>().toBeNever();
     for (const part of parts) expect(namesOf("CommandContext", "run/host.ts")).not.toContain(part);
   });

@@ -14,8 +14,8 @@ import { partCommands } from "./features/parts/commands.ts";
 import { PARTS, partEnds } from "./features/parts/parts.ts";
 import { receiptCommands } from "./features/receipts/commands.ts";
 import { repliesModule } from "./features/replies/module.ts";
-import { allowanceCommands } from "./features/settings/allowances.ts";
 import { evictionCommands } from "./features/settings/eviction.ts";
+import { rateLimitCommands } from "./features/settings/rate-limit.ts";
 import { stepLimitCommands } from "./features/settings/step-limit.ts";
 import { timerCommands } from "./features/timers/commands.ts";
 import { TIMERS, timerRuns } from "./features/timers/timers.ts";
@@ -57,7 +57,7 @@ export const BUILT_IN_MODULES: readonly BuiltInModule[] = [
   { name: "members", families: [memberCommands, levelCommands] },
   { name: "parts", families: [partCommands], records: [PARTS], deadlines: [partEnds] },
   { name: "scripts", families: [] },
-  { name: "kernel", families: [stepLimitCommands, allowanceCommands, workCommands] },
+  { name: "kernel", families: [stepLimitCommands, rateLimitCommands, workCommands] },
 ];
 
 /** The commands of these modules and of the built-in ones, at a feature level. */

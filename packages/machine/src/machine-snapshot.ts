@@ -5,7 +5,7 @@ import type { CommitIndex, Digest, Level, MachineSnapshot, Millis } from "@quora
 import { packMeta, unpackMeta } from "./accounts/meta.ts";
 import { type ByteString, byteString, bytesOf } from "./base/byte-string.ts";
 import { DEFAULT_CONFIG } from "./base/config.ts";
-import { ALLOWANCES_KEY, BYTE_ALLOWANCES_KEY, META_KEY } from "./base/layout.ts";
+import { META_KEY, USED_BYTES_KEY, USED_STEPS_KEY } from "./base/layout.ts";
 import { sized, Unpacker } from "./base/packing.ts";
 import { LEVELS_KEY, levelIn } from "./cluster/levels.ts";
 import { MEMBERS_KEY } from "./cluster/members.ts";
@@ -137,13 +137,13 @@ export class Restoration {
   }
 }
 
-/** A new member must not inherit the used allowance of the old member with its number. */
+/** A new member must not inherit the debt of the old member with its number. */
 const OF_OLD_CLUSTER: ReadonlySet<string> = new Set([
   DIGESTS_KEY,
   MEMBERS_KEY,
   LEVELS_KEY,
-  ALLOWANCES_KEY,
-  BYTE_ALLOWANCES_KEY,
+  USED_STEPS_KEY,
+  USED_BYTES_KEY,
 ]);
 
 /**

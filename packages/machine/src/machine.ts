@@ -113,8 +113,8 @@ export interface Census {
   readonly isOpenBesideUsers: boolean;
   /** Undefined unless the cluster is guarded. The commands that this process has refused, by their author. */
   readonly refusedCommands?: ReadonlyMap<string, number> | undefined;
-  /** Empty in crash mode. By member: the log time until its allowances let a command start. */
-  readonly allowanceWaitMs?: ReadonlyMap<string, Millis>;
+  /** Empty in crash mode. By member: the log time until its rate limits let a command start. */
+  readonly rateLimitWaitMs?: ReadonlyMap<string, Millis>;
   readonly audit: AuditCensus;
   readonly projections: ProjectionCensus;
   readonly journals?: readonly JournalCounts[];
@@ -271,9 +271,9 @@ export class Machine {
   }
 
   get census(): Census {
-    const { allowances, guard, isByzantine, members, meta, tenants, users } = this.#reader;
+    const { rateLimits, guard, isByzantine, members, meta, tenants, users } = this.#reader;
     const waitOf = ({ name, number }: EpochMember) =>
-      [name, Math.max(0, allowances.readyAt(number) - meta.time)] as const;
+      [name, Math.max(0, rateLimits.readyAt(number) - meta.time)] as const;
     const databases = [meta, ...meta.databases.all.values()];
     const sum = (field: "keyCount" | "leaseCount"): number =>
       databases.reduce((count, database) => count + database[field], 0);
@@ -287,7 +287,7 @@ export class Machine {
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
       isOpenBesideUsers: users.isOpenBesideOthers,
       refusedCommands: guard.isOn ? guard.refused : undefined,
-      allowanceWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
+      rateLimitWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
       audit: auditCensus(this.#reader),
       projections: this.#parts.projections.census,
       journals: [...meta.projections.values()]
@@ -301,10 +301,10 @@ export class Machine {
     return new Receipts(this.#reader);
   }
 
-  /** The allowance of bytes of all members together; undefined if the cluster has none. */
+  /** The rate limit of bytes of all members together; undefined if the cluster has none. */
   get bytesPerSecond(): number | undefined {
-    const { allowances, isByzantine } = this.#reader;
-    return isByzantine ? allowances.bytesPerSecondInForce : undefined;
+    const { rateLimits, isByzantine } = this.#reader;
+    return isByzantine ? rateLimits.bytesPerSecondInForce : undefined;
   }
 
   /** The genesis has users, and the commit that creates them is not complete. No client can sign in to cause that commit. */
@@ -370,7 +370,7 @@ export class Machine {
     if (isRaised) this.checkLevel(level);
     parts.log.seal(context.index, context.time);
     parts.projections.seal();
-    parts.allowances.seal();
+    parts.rateLimits.seal();
     // The End of this commit must prove the state against the thief of the removed key.
     const removesKey = parts.members.seal();
     const digester = removesKey ? parts.members.digesterOf(true) : parts.members.digesterAt(context.time);

@@ -5,7 +5,7 @@ import { admission } from "./features/replies/admission-stage.ts";
 import { replay } from "./features/replies/replay.ts";
 import type { Runner } from "./run/runner.ts";
 import { afterLimit } from "./run/stages/after-limit.ts";
-import { allowance } from "./run/stages/allowance.ts";
+import { rateLimit } from "./run/stages/rate-limit.ts";
 import { replyBudget } from "./run/stages/reply-budget.ts";
 import { skip } from "./run/stages/skip.ts";
 import { tenant } from "./run/stages/tenant.ts";
@@ -14,7 +14,7 @@ import type { Stage } from "./run/work.ts";
 
 export const STAGES: readonly Stage<Runner>[] = [
   skip,
-  allowance,
+  rateLimit,
   replyBudget,
   admission,
   parts,

@@ -103,7 +103,7 @@ class Members extends VoteDriver {
   }
 }
 
-/** The records besides counters, digests and allowances. */
+/** The records besides counters, digests and rate limits. */
 const records = (driver: Driver) => driver.entries().filter(([key]) => !/^[!mw]/.test(key));
 /** Also without the refusals in the audit log. */
 const content = (driver: Driver): unknown =>
@@ -347,7 +347,7 @@ describe("the guard", () => {
   });
 });
 
-describe("the allowance of bytes", () => {
+describe("the rate limit of bytes", () => {
   const config = { bytesPerSecond: 400_000, commandBytesMax: 10_000 };
 
   /** r4 sends the command every 40 ms for ten seconds, and r1 a plain one. Returns how often that of r4 ran. */

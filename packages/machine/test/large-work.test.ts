@@ -26,7 +26,7 @@ function commitOf({ machine, time }: Driver, ...blocks: readonly (readonly Words
 }
 
 describe("a commit", () => {
-  it("leaves the whole allowance to the other commands after a large one", () => {
+  it("leaves the whole commit budget to the other commands after a large one", () => {
     expect(new Driver({ config }).commit([LARGE, work(1500)])).toEqual([integer(1), integer(2)]);
   });
 
@@ -122,7 +122,7 @@ describe("a commit", () => {
 });
 
 describe("the limit of steps", () => {
-  it("is what an allowance pays in four seconds in Byzantine mode, until an administrator sets it", () => {
+  it("is what a rate limit allows in four seconds in Byzantine mode, until an administrator sets it", () => {
     const limits = (driver: Driver): string => driver.cli("STEPS.GET").replace(/\D+\(integer\)|\n2/g, "");
     expect(limits(new Driver())).toBe("1 5000000 0");
     expect(limits(new Driver({ cluster: clusterOf(4, 1) }))).toBe("1 2000000 0");

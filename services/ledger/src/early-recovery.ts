@@ -15,7 +15,7 @@ const CORES_MIN = 4;
 const TRANSACTION_BYTES_MAX = 1024;
 /** Inputs that are kept, and inputs that the thread has not answered. */
 const INPUTS_MAX = 2048;
-/** No allowance pays for transactions that never run. So only so many of them are decoded in a second. */
+/** No rate limit counts transactions that never run. So only so many of them are decoded in a second. */
 const UNUSED_PER_SECOND = 256;
 /** The commit can use the first results while the thread works on later ones. */
 const BATCH = 8;

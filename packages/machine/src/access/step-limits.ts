@@ -5,19 +5,19 @@ import type { StepLimit } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { MachineConfig } from "../base/config.ts";
 import { errors } from "../base/errors.ts";
-import type { Allowances } from "../cluster/allowances.ts";
 import type { Members } from "../cluster/members.ts";
+import type { RateLimits } from "../cluster/rate-limits.ts";
 import { SYSTEM } from "./principals.ts";
 import type { Users } from "./users.ts";
 
 /** The lowest setting. Administrators must still be able to change it. */
 export const STEP_LIMIT_MIN = 20_000;
 
-/** The allowance of a member pays for one command in this time. Its other clients wait meanwhile, and must not time out. */
+/** At its rate limit, a member pays for one command in this time. Its other clients wait meanwhile, and must not time out. */
 const REPAYMENT_SECONDS = 4;
 
 interface StepLimitParts {
-  readonly allowances: Allowances;
+  readonly rateLimits: RateLimits;
   readonly config: MachineConfig;
   readonly members: Members;
   readonly meta: Meta;
@@ -33,13 +33,13 @@ export class StepLimits {
   }
 
   /**
-   * The limit of the cluster for a command that this member pays for. Without a setting, it follows the allowance of that member
+   * The limit of the cluster for a command that this member pays for. Without a setting, it follows the rate limit of that member
    * alone, so a member with little stake lowers no limit of the others.
    */
   ofCluster(payer: MemberNumber): number {
-    const { allowances, config, members, meta } = this.#parts;
+    const { rateLimits, config, members, meta } = this.#parts;
     if (meta.stepsMax !== 0 || !members.isByzantine) return meta.stepsMax || config.stepsPerCommand;
-    const affordable = Math.floor(REPAYMENT_SECONDS * allowances.stepsPerSecondOf(payer));
+    const affordable = Math.floor(REPAYMENT_SECONDS * rateLimits.stepsPerSecondOf(payer));
     return Math.min(config.stepsPerCommand, Math.max(config.stepsPerByzantineCommand, affordable));
   }
 

@@ -23,7 +23,7 @@ export interface MachineConfig {
   readonly replyBytesPerCommit: number;
   /** Work of one command, unless `STEPS.SET` has set it. A step takes about half a microsecond: a written record is several steps. */
   readonly stepsPerCommand: number;
-  /** The same in Byzantine mode, if the allowances are too small for more. */
+  /** The same in Byzantine mode, if the rate limits are too low for more. */
   readonly stepsPerByzantineCommand: number;
   /** The same for a query, which keeps only one replica busy. */
   readonly stepsPerQuery: number;

@@ -21,7 +21,7 @@
 //   u tenant kind key              record of a module (accounts/records.ts)
 //   o tenant kind key              the same, with an owner
 //   q ...                          number and size of these records, by owner (accounts/usage.ts)
-//   w                              the work that members have used of their allowances
+//   w                              the work that members have used of their rate limits
 //   w b                            the same for bytes
 //   w r                            the bytes that all members may write in a second
 //   w s                            the scripts whose compilation a member has paid for
@@ -35,8 +35,8 @@ import { readU48, u48 } from "./packing.ts";
 export const SMALL_RECORD_BYTES = 4096;
 
 export const META_KEY = "m";
-export const ALLOWANCES_KEY = "w";
-export const BYTE_ALLOWANCES_KEY = "wb";
+export const USED_STEPS_KEY = "w";
+export const USED_BYTES_KEY = "wb";
 export const BYTE_RATE_KEY = "wr";
 export const PAID_SCRIPTS_KEY = "ws";
 export const TURNS_KEY = "wt";

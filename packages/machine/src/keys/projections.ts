@@ -27,7 +27,7 @@ import type { Range } from "../base/byte-tree.ts";
 import type { MachineConfig } from "../base/config.ts";
 import { endOf } from "../base/layout.ts";
 import { packList, readU48, sized, Unpacker, u48, varint } from "../base/packing.ts";
-import { NO_MEMBER } from "../cluster/allowances.ts";
+import { NO_MEMBER } from "../cluster/rate-limits.ts";
 import type { Batch } from "../store/batch.ts";
 import { type Entry, pagesOf, type StoreReader } from "../store/store.ts";
 import type { Collection } from "./collection.ts";

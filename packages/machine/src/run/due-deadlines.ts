@@ -7,7 +7,7 @@ import { type Deadline, deadlineOf, type Lane, type LaneName } from "../accounts
 import { SUBJECTS } from "../accounts/suspensions.ts";
 import { type ByteString, compareByteStrings } from "../base/byte-string.ts";
 import { sized, Unpacker, varint } from "../base/packing.ts";
-import { NO_MEMBER } from "../cluster/allowances.ts";
+import { NO_MEMBER } from "../cluster/rate-limits.ts";
 import type { KernelContext, RegisteredDeadline } from "./kernel-context.ts";
 import type { Progress } from "./module.ts";
 import { billOneOf } from "./scheduled-work.ts";
@@ -42,14 +42,14 @@ export function kindOf({ commands }: KernelContext, { kind }: LaneName): Registe
 
 /** The log time from which the payers of a lane have steps. Background work does not wait for them. */
 function readyAt(context: KernelContext, lane: Lane): Millis {
-  const { allowances, suspensions, tenants } = context;
+  const { rateLimits, suspensions, tenants } = context;
   const { module, payersOf, runsCommands } = kindOf(context, lane);
   // The release of a removed tenant deletes its deadlines.
   if (!tenants.exists(lane.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
   if (runsCommands !== true) return 0;
   const tenant = tenants.at(lane.tenant);
   return Math.max(
-    payersOf === undefined ? allowances.readyAt(NO_MEMBER) : 0,
+    payersOf === undefined ? rateLimits.readyAt(NO_MEMBER) : 0,
     tenant === undefined ? 0 : tenants.readyAt(tenant, false),
   );
 }
@@ -80,8 +80,8 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
     const isAtLimit = count >= pass.count || bytes >= config.writtenBytesPerCommit || projected >= pass.projectionSteps;
     if (isAtLimit || (queue.kind.runsCommands === true && (!pass.runsCommands || budget.isSpent))) late.push(queue);
     else if (readyAt(context, queue.lane) > context.time) {
-      // A lane that waits only for the shared allowance keeps its claim to the next turn.
-      if (context.allowances.readyAt(NO_MEMBER) > context.time) late.push(queue);
+      // A lane that waits only for the shared rate limit keeps its claim to the next turn.
+      if (context.rateLimits.readyAt(NO_MEMBER) > context.time) late.push(queue);
     } else {
       const [{ recordBytes, stepsUsed }, projectionSteps] = [budget, projections.steps];
       // After a large deadline has used the items, each of the others gets one, up to the same number again.

@@ -1,7 +1,7 @@
 // The host: all that the module of a service can read and change. `npm run docs` writes docs/reference/modules.md from this file.
 //
 // Each function charges the meter for its own work, or does a small, fixed amount of work. None gives access to savepoints, tenants or
-// allowances. The built-in features also get `KernelContext`.
+// rate limits. The built-in features also get `KernelContext`.
 
 import type { CommitIndex, EpochMember, FaultBounds, Level, MemberNumber, Millis } from "@quorate/core";
 import type { Owner } from "../access/owners.ts";
@@ -182,9 +182,9 @@ export interface Membership {
   raiseLevel(level: Level): void;
 }
 
-/** The work of a hook that no command has paid for. The shared allowance pays for it when the work ends. */
+/** The work of a hook that no command has paid for. The shared rate limit pays for it when the work ends. */
 export interface UnpaidWork {
-  /** Whether the shared allowance had steps when the work began. If not, skip all that is optional. */
+  /** Whether the shared rate limit had steps when the work began. If not, skip all that is optional. */
   readonly hasSteps: boolean;
   /** Counts steps. They do not count for the limit of the hook. */
   step(count: number): void;

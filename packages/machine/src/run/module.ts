@@ -93,7 +93,7 @@ export interface Module<Context = CommandContext> {
 export interface ScheduledWork {
   /**
    * The member that pays, together with the tenant of the database. The work waits until both have steps. `NO_MEMBER` selects the
-   * shared allowance. Omit it only for work that removes records: such work never waits.
+   * shared rate limit. Omit it only for work that removes records: such work never waits.
    */
   readonly payer?: MemberNumber;
   /** The work pauses at `maxmemory`, and at the tenant's quota of bytes. */
@@ -127,11 +127,11 @@ export interface DeadlineKind<Context = CommandContext> {
   /** `MODULE.WORD`. It is stored with each deadline. */
   readonly name: string;
   /**
-   * It runs commands that users have chosen. So it waits for a commit with budget left, and for the steps of its tenant and of the allowance
+   * It runs commands that users have chosen. So it waits for a commit with budget left, and for the steps of its tenant and of the rate limit
    * that all such work shares. Other kinds do little work, and wait for neither.
    */
   readonly runsCommands?: boolean;
-  /** Returns the members that may pay for a deadline. The deadline waits until one of them has steps, and not for the shared allowance. */
+  /** Returns the members that may pay for a deadline. The deadline waits until one of them has steps, and not for the shared rate limit. */
   payersOf?(context: Context, deadline: Deadline): readonly MemberNumber[];
   /** The deadline is removed first. One that it adds runs in a later commit. If the work has items, it does at most `itemsMax`. */
   run(context: Context, deadline: Deadline, itemsMax: number): Progress;

@@ -15,9 +15,9 @@ import { UsageTable } from "../accounts/usage.ts";
 import type { Message } from "../base/command.ts";
 import type { MachineConfig } from "../base/config.ts";
 import { META_KEY } from "../base/layout.ts";
-import { Allowances } from "../cluster/allowances.ts";
 import { Levels } from "../cluster/levels.ts";
 import { type Cluster, Members, SOLO_CLUSTER } from "../cluster/members.ts";
+import { RateLimits } from "../cluster/rate-limits.ts";
 import { ChangeLog } from "../keys/change-log.ts";
 import { Databases } from "../keys/databases.ts";
 import { Flusher } from "../keys/flusher.ts";
@@ -44,7 +44,7 @@ export interface KernelParts {
 
   readonly members: Members;
   readonly levels: Levels;
-  readonly allowances: Allowances;
+  readonly rateLimits: RateLimits;
 
   readonly users: Users;
   readonly guard: Guard;
@@ -89,12 +89,12 @@ export function openParts(
 
   const members = new Members(batch, cluster);
   const levels = new Levels(batch, cluster.level ?? LEVEL_MAX);
-  const allowances = new Allowances({ batch, config, members, meta });
+  const rateLimits = new RateLimits({ batch, config, members, meta });
 
   const users = new Users(batch);
   const guard = new Guard({ batch, members, users });
   const owners = new Owners(users, guard);
-  const stepLimits = new StepLimits({ allowances, config, members, meta, users });
+  const stepLimits = new StepLimits({ rateLimits, config, members, meta, users });
 
   const headers = new Headers(batch, digests, budget, meta.keyspace, (cacheBytes * 3) / 4, config.keyBytesMax);
   const log = new ChangeLog(batch, budget, meta, config);
@@ -110,7 +110,7 @@ export function openParts(
     ...data,
     members,
     levels,
-    allowances,
+    rateLimits,
     users,
     guard,
     owners,

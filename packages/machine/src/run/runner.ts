@@ -40,9 +40,9 @@ import { decodeLogged } from "../base/logged-command.ts";
 import { Random } from "../base/random.ts";
 import { copyStrings, OK, type Reply, replyBytes } from "../base/reply.ts";
 import { runSteps } from "../base/steps.ts";
-import { type Allowances, NO_MEMBER } from "../cluster/allowances.ts";
 import type { Levels } from "../cluster/levels.ts";
 import type { Members } from "../cluster/members.ts";
+import { NO_MEMBER, type RateLimits } from "../cluster/rate-limits.ts";
 import type { ChangeLog } from "../keys/change-log.ts";
 import type { Databases } from "../keys/databases.ts";
 import type { Garbage } from "../keys/garbage.ts";
@@ -111,7 +111,7 @@ export class Runner implements Executor {
   readonly usage: KernelParts["usage"];
   readonly members: Members;
   readonly levels: Levels;
-  readonly allowances: Allowances;
+  readonly rateLimits: RateLimits;
   readonly users: Users;
   readonly guard: Guard;
   readonly owners: Owners;
@@ -189,7 +189,7 @@ export class Runner implements Executor {
     this.usage = parts.usage;
     this.members = parts.members;
     this.levels = parts.levels;
-    this.allowances = parts.allowances;
+    this.rateLimits = parts.rateLimits;
     this.users = parts.users;
     this.guard = parts.guard;
     this.owners = parts.owners;
@@ -346,7 +346,7 @@ export class Runner implements Executor {
   runLogged(envelope: Uint8Array, { aheadMs = 0, author, timestamp }: CommandGroup): Reply {
     const command = decodeLogged(envelope);
     if (isRejection(command)) {
-      this.allowances.spendBytes(author, envelope.length);
+      this.rateLimits.spendBytes(author, envelope.length);
       return errors.invalidCommand.reply(printRejection(command));
     }
     const start = Math.max(this.time, Math.min(timestamp, TIMESTAMP_MAX));
@@ -397,10 +397,10 @@ export class Runner implements Executor {
   }
 
   runUnpaid(run: (work: UnpaidWork) => void): void {
-    const { allowances, budget } = this;
+    const { rateLimits, budget } = this;
     let steps = 0;
     run({
-      hasSteps: allowances.readyAt(NO_MEMBER) <= this.time,
+      hasSteps: rateLimits.readyAt(NO_MEMBER) <= this.time,
       step: (count) => void (steps += count),
       call: (words) => {
         const { stepsUsed } = budget;
@@ -409,7 +409,7 @@ export class Runner implements Executor {
         return reply;
       },
     });
-    allowances.spend(NO_MEMBER, steps);
+    rateLimits.spend(NO_MEMBER, steps);
   }
 
   bill(member: MemberNumber): void {

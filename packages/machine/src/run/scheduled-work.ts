@@ -3,7 +3,7 @@
 import type { MemberNumber, Millis } from "@quorate/core";
 import { SYSTEM } from "../access/principals.ts";
 import type { Projection } from "../accounts/meta.ts";
-import { NO_MEMBER } from "../cluster/allowances.ts";
+import { NO_MEMBER } from "../cluster/rate-limits.ts";
 import { isJournal } from "../keys/projections.ts";
 import type { KernelContext } from "./kernel-context.ts";
 import type { Attempt, ScheduledWork } from "./module.ts";
@@ -24,14 +24,14 @@ export function runTurn(context: KernelContext, projection: Projection, work: Sc
 }
 
 function readyAt(context: KernelContext, projection: Projection, { addsData, isPaused, payer }: ScheduledWork): Millis {
-  const { allowances, meta, tenants, time } = context;
+  const { rateLimits, meta, tenants, time } = context;
   if (isPaused === true || (addsData === true && isFull(context))) return Infinity;
   if (payer === undefined) return time;
   const tenant = tenants.at(meta.database);
   return Math.max(
     time,
-    // The commands of a member come first. Timers have no such claim to the shared allowance.
-    payer === NO_MEMBER ? allowances.readyAt(payer) : allowances.spareAt(payer),
+    // The commands of a member come first. Timers have no such claim to the shared rate limit.
+    payer === NO_MEMBER ? rateLimits.readyAt(payer) : rateLimits.spareAt(payer),
     tenant === undefined ? 0 : isJournal(projection) ? tenants.journalsReadyAt : tenants.readyAt(tenant, false),
   );
 }
@@ -62,10 +62,10 @@ function attempt(context: KernelContext, run: () => void): Attempt {
  * commands get the other half. Returns the log time from which the member has these steps.
  */
 export function billOneOf(context: KernelContext, members: readonly MemberNumber[]): Millis {
-  const { allowances, time } = context;
+  const { rateLimits, time } = context;
   if (members.length === 0) return time;
-  const payer = members.reduce((best, other) => (allowances.spareAt(other) < allowances.spareAt(best) ? other : best));
-  const at = allowances.spareAt(payer);
+  const payer = members.reduce((best, other) => (rateLimits.spareAt(other) < rateLimits.spareAt(best) ? other : best));
+  const at = rateLimits.spareAt(payer);
   if (at <= time) context.bill(payer);
   return at;
 }

@@ -13,7 +13,7 @@ import type { Arguments, ScriptObserver } from "../base/command.ts";
 import { endOf } from "../base/layout.ts";
 import { Unpacker, u48, varint } from "../base/packing.ts";
 import type { Reply } from "../base/reply.ts";
-import type { Allowances } from "../cluster/allowances.ts";
+import type { RateLimits } from "../cluster/rate-limits.ts";
 import type { Databases } from "../keys/databases.ts";
 
 /** Scripts that are kept because EVAL ran them. */
@@ -38,7 +38,7 @@ const queuedKey = (counters: Counters, place: number): ByteString => `${scriptsP
 const [LIBRARIES, FUNCTIONS] = ["l", "f"];
 
 interface ScriptsContext {
-  readonly allowances: Allowances;
+  readonly rateLimits: RateLimits;
   readonly author: MemberNumber;
   readonly budget: Budget;
   readonly databases: Databases;
@@ -66,9 +66,9 @@ export class Scripts {
 
   /** Counts the work of compiling a script, whether or not this replica has compiled it. `idOf` gives a hash in hexadecimal. */
   use(source: ByteString, idOf: (source: ByteString) => ByteString): void {
-    const { allowances, author, budget, isByzantine, isQuery } = this.#context;
+    const { rateLimits, author, budget, isByzantine, isQuery } = this.#context;
     budget.useScript(source);
-    if (isByzantine && !isQuery) allowances.spendOnScript(author, idOf(source), source.length);
+    if (isByzantine && !isQuery) rateLimits.spendOnScript(author, idOf(source), source.length);
   }
 
   /** Runs a script, which may select another database for itself. With `mayExceedMemory`, it may add data at `maxmemory`. */

@@ -117,7 +117,7 @@ export class World extends Driver {
     const replies: Reply[] = [];
     do {
       const applied = this.apply(payload.slice(replies.length)).filter((reply) => reply !== POSTPONED);
-      // The member has used its allowance.
+      // The member has used its rate limit.
       if (applied.length === 0 && payload.length > 0) this.time += 100;
       for (const reply of applied) replies.push(reply);
     } while (replies.length < payload.length);

@@ -73,10 +73,10 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
     ["member"],
   );
   gauge(
-    "allowance_wait_seconds",
-    "In Byzantine mode: how long the commands of a member wait for its allowance of steps or bytes.",
+    "rate_limit_wait_seconds",
+    "In Byzantine mode: how long the commands of a member wait for its rate limit of steps or bytes.",
     (set) => {
-      for (const [member, ms] of census()?.allowanceWaitMs ?? []) set(ms / 1000, { member });
+      for (const [member, ms] of census()?.rateLimitWaitMs ?? []) set(ms / 1000, { member });
     },
     ["member"],
   );

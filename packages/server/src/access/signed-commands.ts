@@ -1,7 +1,7 @@
 // Submits the commands of key users. In a guarded cluster, the author of a block pays for each command in it.
 //
 // A Byzantine member can repeat a key user's sign-in here, and knows all signed commands of the log. An observer can forward
-// commands without a sign-in. Neither may use up the allowance of this member, or make it look like a forger. So a command needs a
+// commands without a sign-in. Neither may use up the rate limit of this member, or make it look like a forger. So a command needs a
 // valid signature, and its repetitions are limited.
 import { toHex, unsignedCommand, userCommandStatement } from "@quorate/core";
 import { byteString, guardErrors, payloadBytes } from "@quorate/machine";

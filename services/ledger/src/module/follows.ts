@@ -158,7 +158,7 @@ export function listFollows(ledger: Ledger): Reply {
   );
 }
 
-/** A transaction has paid for one copy of each event. Further copies use the allowance that the timers use too. */
+/** A transaction has paid for one copy of each event. Further copies use the rate limit that the timers use too. */
 export function copyEvents(
   ledger: Ledger,
   block: number,

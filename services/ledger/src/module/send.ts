@@ -110,7 +110,7 @@ export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply
   const hash = hashOf(raw);
   const location = ledger.get(locationKey(hash));
   const hasRun = location.startsWith("t");
-  // Otherwise a parked transaction would depend on the allowance of the member that has parked it.
+  // Otherwise a parked transaction would depend on the rate limit of the member that has parked it.
   const isWaiting = location !== "" && !hasRun && !isNext(ledger, location);
   if (parks && isWaiting) addRepeater(ledger, location);
   if (parks && (hasRun || isWaiting)) return array([bulk(hexOf(hash)), bulk("known")]);

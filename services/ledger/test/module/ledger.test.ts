@@ -235,7 +235,7 @@ describe("parked transactions", () => {
     expect(nonces).toEqual([2, 2, 3]);
   });
 
-  it("parked transactions of medium size leave a part of the allowance to the commands of their member", () => {
+  it("parked transactions of medium size leave a part of the rate limit to the commands of their member", () => {
     const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 400_000 } });
     const [first, ...others] = Array.from({ length: 40 }, () => ledger.alice.sign({ to: SLOWEST, gas: 40_000 }));
     ledger.send(...others);
@@ -284,7 +284,7 @@ describe("parked transactions", () => {
     },
   );
 
-  it("timers that have used their allowance do not delay a parked transaction", () => {
+  it("timers that have used their rate limit do not delay a parked transaction", () => {
     const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 40_000 } });
     ledger.run("TIMER.SET", "slow", "1", "EVAL", "while true do end", "0");
     ledger.idle(1);
@@ -396,7 +396,7 @@ describe("ledger and keys", () => {
   });
 });
 
-it("further copies of events use the allowance of the timers, and the first copy needs none", () => {
+it("further copies of events use the rate limit of the timers, and the first copy needs none", () => {
   const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 20_000 } });
   for (let at = 0; at < 16; at++) ledger.run("ETH.FOLLOW", LOGGER, "*", `s${at}`);
   const lengths = [0, 0, 10_000].map((ms) => {

@@ -8,7 +8,7 @@ import { payments, wallets } from "./exercise.ts";
 
 const SEEDS = scaled({ small: 3, all: 3, long: 500 });
 const ROUNDS = 30;
-/** With the second rate, members use up their allowances. */
+/** With the second rate, members use up their rate limits. */
 const STEPS_PER_SECOND = [2_000_000, 20_000];
 
 /** The members change in every third seed. One large cluster would take as long as fifty small ones. */

@@ -87,7 +87,7 @@ function isSigned(context: KernelContext, author: MemberNumber, command: LoggedC
   const unsigned = unsignedCommand({ ...command, words: words.map(bytesOf) });
   const statement = userCommandStatement(cluster.id, unsigned);
   return keys.some((key) => {
-    context.allowances.spend(author, SIGNATURE_STEPS);
+    context.rateLimits.spend(author, SIGNATURE_STEPS);
     return cluster.verify(fromHex(key), statement, clientSignature);
   });
 }

@@ -37,7 +37,7 @@ function checkSender({ author, logged, user }: Work, context: Runner, session: S
   if (new Sessions(context).isForeign(session, user)) return errors.foreignSession.reply();
   const { command, isSignedByUser } = logged!;
   if (session.clientKey === "" || isSignedByUser) return undefined;
-  context.allowances.spend(author, SIGNATURE_STEPS);
+  context.rateLimits.spend(author, SIGNATURE_STEPS);
   const { clientSignature, words } = command;
   const unsigned = { ...command, words: words.map(bytesOf) };
   const isSigned =

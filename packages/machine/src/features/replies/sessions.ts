@@ -154,7 +154,7 @@ export class Sessions {
     }
     const acknowledged = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
     const reply = this.#runNew(id, acknowledged, sequence, start, isLate, run);
-    // Afterwards: a command in parts needs the whole allowance, because it must not be postponed.
+    // Afterwards: a command in parts needs its whole limits, because it must not be postponed.
     budget.chargeDiskReadOutside(session.replyBytes - acknowledged.replyBytes);
     return reply;
   }

@@ -6,7 +6,7 @@ import { type Authority, USER_AUTHORITY } from "../../base/command.ts";
 import { shortened } from "../../base/pack-reply.ts";
 import { readU48 } from "../../base/packing.ts";
 import type { ErrorReply } from "../../base/reply.ts";
-import { NO_MEMBER } from "../../cluster/allowances.ts";
+import { NO_MEMBER } from "../../cluster/rate-limits.ts";
 import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
 import { runOrAbort } from "../transactions/commands.ts";
 import { authorityOf } from "./authority.ts";

@@ -11,7 +11,7 @@ const KEPT_BYTES_PER_STEP = 32;
 
 export const replyBudget: Stage<Runner> = (work, context, next) => {
   if (work.logged === undefined) return next(work);
-  const { allowances, budget, config } = context;
+  const { rateLimits, budget, config } = context;
   const { mayBeLarge, stepsUsed } = budget;
   const ordinaryBytes = Math.max(context.replyBytesLeft, SHORT_REPLY_BYTES);
   const bytesMax = Math.min(config.replyBytesMax, mayBeLarge ? config.replyBytesPerCommit : ordinaryBytes);
@@ -19,7 +19,7 @@ export const replyBudget: Stage<Runner> = (work, context, next) => {
   const outcome = next(work);
   const bytes = replyBytes(outcome.reply, bytesMax);
   // Without steps, no command has run: the reply is one that a session has kept.
-  if (budget.stepsUsed === stepsUsed) allowances.spend(work.author, bytes / KEPT_BYTES_PER_STEP);
+  if (budget.stepsUsed === stepsUsed) rateLimits.spend(work.author, bytes / KEPT_BYTES_PER_STEP);
   // Only such a reply can be too large here. The client can request it again.
   if (bytes > bytesMax && outcome.reply.kind !== "error") {
     // Otherwise each further retry in this commit would unpack it in vain.

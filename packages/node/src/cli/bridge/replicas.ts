@@ -1,4 +1,4 @@
-// A ledger behind several replicas. They take turns, because a replica can lie, and each member has its own allowance of steps.
+// A ledger behind several replicas. They take turns, because a replica can lie, and each member has its own rate limit of steps.
 import { randomInt } from "node:crypto";
 import { type Chain, revertOf } from "@quorate/ledger/bridge";
 import type { Context } from "../base/io.ts";

@@ -400,7 +400,7 @@ class Economy {
     if (!isNew && model.observedIndex === ledger.machine.index) return;
     model.observedIndex = ledger.machine.index;
     const { members } = ledger.machine.membership;
-    // The allowance of a light member pays for few transactions.
+    // The rate limit of a light member pays for few transactions.
     ledger.author = members.toSorted((a, b) => b.stake - a.stake)[0]!.number;
     const { committee, nextSelectionAt, stage, weightsAt } = ledger.term;
     const found = model.positions.map((position) => ({ position, ...positionOf(ledger, position) }));

@@ -1,8 +1,8 @@
 // In Byzantine mode, each member may use its stake's share of `stepsPerSecond` and of `bytesPerSecond`. Otherwise one member could
 // keep all replicas busy, or fill their disks, with legal commands. A command starts only while its author has steps and bytes left,
-// and is postponed otherwise. Its work is counted afterwards, so an allowance can become negative.
+// and is postponed otherwise. Its work is counted afterwards, so a member can go into debt.
 //
-// Work of no present member shares one more allowance: timers, the deadlines of votes, and what a removed member has left behind.
+// Work of no present member shares one more rate limit: timers, the deadlines of votes, and what a removed member has left behind.
 
 import type { Composition, MemberNumber, Millis } from "@quorate/core";
 import { afterTaking, hasTokensAt, SAVED_MS } from "../accounts/bucket.ts";
@@ -11,7 +11,7 @@ import type { Meta } from "../accounts/meta.ts";
 import { RESUME } from "../accounts/postponed.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { MachineConfig } from "../base/config.ts";
-import { ALLOWANCES_KEY, BYTE_ALLOWANCES_KEY, BYTE_RATE_KEY, PAID_SCRIPTS_KEY } from "../base/layout.ts";
+import { BYTE_RATE_KEY, PAID_SCRIPTS_KEY, USED_BYTES_KEY, USED_STEPS_KEY } from "../base/layout.ts";
 import type { LoggedCommand } from "../base/logged-command.ts";
 import { Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
@@ -29,7 +29,7 @@ const COMMAND_BYTES = 256;
 /** Reports of one member that may overtake its postponed commands in one commit. Each needs the check of a signature. */
 const OVERTAKES_MAX = 8;
 
-interface AllowanceParts {
+interface RateLimitParts {
   readonly batch: Batch;
   readonly config: MachineConfig;
   readonly members: Members;
@@ -40,11 +40,11 @@ interface AllowanceParts {
 class Use {
   /** The bucket of each member. */
   readonly #fullAt = new Map<MemberNumber, number>();
-  readonly #parts: AllowanceParts;
+  readonly #parts: RateLimitParts;
   readonly #key: ByteString;
   #hasChanged = false;
 
-  constructor(parts: AllowanceParts, key: ByteString) {
+  constructor(parts: RateLimitParts, key: ByteString) {
     this.#parts = parts;
     this.#key = key;
     for (const from = new Unpacker(parts.batch.peek(key) ?? ""); !from.done; )
@@ -84,8 +84,8 @@ interface Rates {
   readonly bytes: number;
 }
 
-export class Allowances {
-  readonly #parts: AllowanceParts;
+export class RateLimits {
+  readonly #parts: RateLimitParts;
   /** The members and the setting at the start of the commit. */
   #committee: Composition | undefined;
   #bytesPerSecond = 0;
@@ -96,10 +96,10 @@ export class Allowances {
   /** In this commit, by member. */
   readonly #overtakes = new Map<MemberNumber, number>();
 
-  constructor(parts: AllowanceParts) {
+  constructor(parts: RateLimitParts) {
     this.#parts = parts;
-    this.#steps = new Use(parts, ALLOWANCES_KEY);
-    this.#bytes = new Use(parts, BYTE_ALLOWANCES_KEY);
+    this.#steps = new Use(parts, USED_STEPS_KEY);
+    this.#bytes = new Use(parts, USED_BYTES_KEY);
     this.#readRates();
   }
 
@@ -154,7 +154,7 @@ export class Allowances {
   spendBytes(author: MemberNumber, bytes: number): void {
     if (!this.#parts.members.isByzantine) return;
     const payer = this.#payerFor(author);
-    // Only `RESUME` and reports run then. If they counted, a small allowance would never recover.
+    // Only `RESUME` and reports run then. If they counted, a member with a low rate limit would never recover.
     if (this.#bytesReadyAt(payer) > this.#parts.meta.time) return;
     this.#bytes.add(payer, COMMAND_BYTES + bytes, this.#rates.get(payer)!.bytes);
   }

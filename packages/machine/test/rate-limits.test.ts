@@ -98,7 +98,7 @@ it("the shares follow the members by their numbers, also after a restart", () =>
   expect([1, 2, 3, 0].map((author) => flood(restarted, author, 100_000))).toEqual([28, 138, 56, 56]);
 });
 
-it("allowances end with Byzantine mode, and begin with it", () => {
+it("rate limits end with Byzantine mode, and begin with it", () => {
   const driver = new VoteDriver(BYZANTINE);
   expect(flood(driver, 0, 1_000_000)).toBe(5);
   driver.author = 1;
@@ -110,7 +110,7 @@ it("allowances end with Byzantine mode, and begin with it", () => {
   expect(flood(driver, 0, 1_000_000)).toBe(5);
 });
 
-it("timers share one allowance, keep their order, and use none of a member", () => {
+it("timers share one rate limit, keep their order, and use none of a member", () => {
   const driver = new Driver(BYZANTINE);
   for (let at = 1; at <= 100; at++) driver.run("TIMER.SET", `t${at}`, String(at), "WORK", "100000");
   driver.time += 100;
@@ -120,7 +120,7 @@ it("timers share one allowance, keep their order, and use none of a member", () 
   expect(["t55", "t58"].map(isSet)).toEqual([false, true]);
 });
 
-it("plain commands use no allowance, and crash mode has none", () => {
+it("plain commands use no rate limit, and crash mode has none", () => {
   const driver = new Driver({ ...BYZANTINE, config: { stepsPerSecond: 1 } });
   expect(driver.commit(Array.from({ length: 100 }, (_, at) => ["SET", `key${at}`, "v".repeat(256)]))).not.toContain(
     POSTPONED,

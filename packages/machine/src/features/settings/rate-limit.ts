@@ -9,9 +9,9 @@ import type { BuiltInFamily } from "../../run/kernel-context.ts";
 const BYTES_PER_SECOND_MIN = 64 * 1024;
 const BYTES_PER_SECOND_MAX = 2 ** 40;
 
-export const allowanceCommands: BuiltInFamily = {
+export const rateLimitCommands: BuiltInFamily = {
   name: "allowance",
-  title: "Allowance of bytes",
+  title: "Rate limit of bytes",
   commands: [
     {
       name: "ALLOWANCE.GET",
@@ -21,7 +21,7 @@ export const allowanceCommands: BuiltInFamily = {
       summary: "Returns the bytes that all members together may write in a second, in Byzantine mode.",
       syntax: "ALLOWANCE.GET",
       examples: [{ run: "ALLOWANCE.GET", reply: "(integer) 8388608" }],
-      run: ({ allowances }) => integer(allowances.bytesPerSecond),
+      run: ({ rateLimits }) => integer(rateLimits.bytesPerSecond),
     },
     {
       name: "ALLOWANCE.SET",
@@ -35,8 +35,8 @@ export const allowanceCommands: BuiltInFamily = {
         { run: "ALLOWANCE.SET 1000000", reply: "OK" },
         { run: "ALLOWANCE.GET", reply: "(integer) 1000000" },
       ],
-      run({ allowances }, [bytes]) {
-        allowances.setBytesPerSecond(rangedInteger(bytes!, BYTES_PER_SECOND_MIN, BYTES_PER_SECOND_MAX));
+      run({ rateLimits }, [bytes]) {
+        rateLimits.setBytesPerSecond(rangedInteger(bytes!, BYTES_PER_SECOND_MIN, BYTES_PER_SECOND_MAX));
         return OK;
       },
     },
