@@ -38,17 +38,17 @@ import { runSteps } from "./base/steps.ts";
 import { BUILT_IN_MODULES, commandTable } from "./built-in.ts";
 import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, supportOf } from "./cluster/levels.ts";
 import type { Cluster, Roster } from "./cluster/members.ts";
-import { type AuditCensus, auditCensus } from "./features/audit/trails.ts";
+import { type AuditStats, auditStats } from "./features/audit/trails.ts";
 import { membershipOf } from "./features/members/selection.ts";
 import { Receipts } from "./features/receipts/receipts.ts";
 import { takeReport } from "./features/settings/eviction.ts";
 import { createFirstUsers } from "./features/users/first-users.ts";
 import { lacksKeyAdministrator } from "./features/users/trust.ts";
 import { foundFirstOperators } from "./features/votes/operators.ts";
-import { type PollCensus, pollCensus } from "./features/votes/polls.ts";
+import { type PollStats, pollStats } from "./features/votes/polls.ts";
 import { isEvicting } from "./keys/eviction.ts";
 import { DeadlinePassed } from "./keys/keyspace.ts";
-import { isJournal, type ProjectionCensus } from "./keys/projections.ts";
+import { isJournal, type ProjectionStats } from "./keys/projections.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import { continueProjections, countUses, deliverNotes, evict, reclaim, runHook } from "./run/background-work.ts";
 import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
@@ -98,7 +98,7 @@ const COMMITS_MAX = DEFAULT_LIMITS.checkpointCommits;
 const CAUSE_LENGTH_MAX = 500;
 
 /** Counts for monitoring. */
-export interface Census {
+export interface Stats {
   readonly keys: number;
   /** Locks, semaphores and elections with holders or waiters. They are also counted as keys. */
   readonly leases: number;
@@ -107,7 +107,7 @@ export interface Census {
   /** Units of work that have failed, and wait for an administrator. */
   readonly suspended: number;
   /** Outside of tenants. */
-  readonly polls: PollCensus;
+  readonly polls: PollStats;
   readonly tenants: readonly (Usage & { readonly name: string })[];
   /** Clients need not sign in, although there are other users than `default`. */
   readonly isOpenBesideUsers: boolean;
@@ -115,8 +115,8 @@ export interface Census {
   readonly refusedCommands?: ReadonlyMap<string, number> | undefined;
   /** Empty in crash mode. By member: the log time until its rate limits let a command start. */
   readonly rateLimitWaitMs?: ReadonlyMap<string, Millis>;
-  readonly audit: AuditCensus;
-  readonly projections: ProjectionCensus;
+  readonly audit: AuditStats;
+  readonly projections: ProjectionStats;
   readonly journals?: readonly JournalCounts[];
 }
 
@@ -270,7 +270,7 @@ export class Machine {
     return this.#parts.keys.isFull;
   }
 
-  get census(): Census {
+  get stats(): Stats {
     const { rateLimits, guard, isByzantine, members, meta, tenants, users } = this.#reader;
     const waitOf = ({ name, number }: EpochMember) =>
       [name, Math.max(0, rateLimits.readyAt(number) - meta.time)] as const;
@@ -283,13 +283,13 @@ export class Machine {
       sessions: meta.sessionCount,
       scripts: this.#reader.scripts.count,
       suspended: meta.suspendedCount,
-      polls: pollCensus(this.#reader),
+      polls: pollStats(this.#reader),
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
       isOpenBesideUsers: users.isOpenBesideOthers,
       refusedCommands: guard.isOn ? guard.refused : undefined,
       rateLimitWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
-      audit: auditCensus(this.#reader),
-      projections: this.#parts.projections.census,
+      audit: auditStats(this.#reader),
+      projections: this.#parts.projections.stats,
       journals: [...meta.projections.values()]
         .flatMap((all) => all.filter(isJournal))
         .map((journal) => moduleOfProjection(this.commands, journal).journals!.countsOf(journal)),

@@ -159,7 +159,7 @@ describe("the audit log", () => {
       if (!flags.includes("write") || flags.includes("admin")) continue;
       driver.cli("FLUSHALL");
       for (const { run } of examples) {
-        const [before, known] = [dumps(), driver.machine.census.audit.keys.last];
+        const [before, known] = [dumps(), driver.machine.stats.audit.keys.last];
         driver.cli(run);
         const [after, added] = [dumps(), entriesOf(driver, "keys", known + 1)];
         for (const key of [...before.keys(), ...after.keys()]) {
@@ -217,14 +217,14 @@ describe("the audit log", () => {
       );
     runAs(driver, "root", "USER.DROP root");
     expect(linesOf(driver, "admin")).toEqual(admin);
-    expect(driver.machine.census.audit).toMatchObject({
+    expect(driver.machine.stats.audit).toMatchObject({
       keys: { first: 71, last: 100 },
       refused: { first: 1, last: 21 },
     });
     expect(driver.recordsOf("audit").filter((key) => key.startsWith("ek"))).toHaveLength(30);
     driver.time += 60_000;
     runAs(driver, "ann", "STEPS.SET 0");
-    expect(driver.machine.census.audit.refused.last).toBe(22);
+    expect(driver.machine.stats.audit.refused.last).toBe(22);
 
     driver.user = "root";
     const [base = "", head] = driver

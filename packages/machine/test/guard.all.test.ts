@@ -124,7 +124,7 @@ describe("a Byzantine member", () => {
       expect(replies).not.toContain("POSTPONED");
     }
     expect(records(driver)).toEqual(before);
-    expect(driver.machine.census.refusedCommands?.get("r4")).toBeGreaterThan(4 * own.length);
+    expect(driver.machine.stats.refusedCommands?.get("r4")).toBeGreaterThan(4 * own.length);
   });
 
   it("has the permissions of its own users, and never administers", () => {
@@ -425,7 +425,7 @@ describe("rules and tenants in Byzantine mode", () => {
     const driver = new Members();
     for (const line of ["TENANT.SET shop", `USER.SET till KEY ${hex(103)} +@all TENANT shop`]) driver.admin(line);
     expect(driver.log(EVIL, encodeCommand(driver.signed("till", 103, "SET a 1")))).toBe("OK");
-    expect([driver.read("DBSIZE"), driver.machine.census.tenants[0]!.keys]).toEqual(["(integer) 0", 1]);
+    expect([driver.read("DBSIZE"), driver.machine.stats.tenants[0]!.keys]).toEqual(["(integer) 0", 1]);
     expect(driver.log(R1, encoded([databasePrefix(16), "CHANGES.RANGE"]))).not.toContain("NOPERM");
   });
 

@@ -510,13 +510,13 @@ describe("digests", () => {
     );
   });
 
-  it("are equal if a census reads a large user during a commit that reaches its limit of reads", () => {
+  it("are equal if the stats read a large user during a commit that reaches its limit of reads", () => {
     const limit = 1024 * 1024;
-    const outcomes = [false, true].map((takesCensus) => {
+    const outcomes = [false, true].map((readsStats) => {
       const driver = new Driver({ config: { readBytesPerCommit: limit } });
       driver.run("USER.RULES", "app", "on", ...Array.from({ length: 150 }, (_, at) => `~${at}:${"x".repeat(40)}`));
       for (const key of ["a", "b"]) driver.run("SETRANGE", key, String(limit / 2 - 1000), "x");
-      if (takesCensus) driver.paused = () => void driver.machine.census;
+      if (readsStats) driver.paused = () => void driver.machine.stats;
       const replies = driver.commit([["PING"], ["USER.GET", "app"], ["GETRANGE", "a", "0", "0"], ["APPEND", "b", "y"]]);
       return [replies.map(printReply), driver.machine.digest];
     });

@@ -47,7 +47,7 @@ describe("ONCE", () => {
       as("cat", "DEL n");
       driver.passDeadlines(100);
       expect(driver.entries().filter(([key]) => /^x|replies\./.test(key))).toEqual([]);
-      expect(driver.machine.census.tenants[0]!.bytes).toBe(0);
+      expect(driver.machine.stats.tenants[0]!.bytes).toBe(0);
     });
     fc.assert(property, { numRuns: 30 });
   });

@@ -109,7 +109,7 @@ it("a dropped user leaves no timer, vote, session, kept reply or deadline", () =
 it("the replies that sessions keep count for the quota of their tenant", () => {
   const driver = new VoteDriver();
   for (const line of [ROOT, "TENANT.SET shop BYTES 100000", "USER.SET ann +@all TENANT shop"]) driver.cli(line);
-  const bytes = () => driver.machine.census.tenants[0]!.bytes;
+  const bytes = () => driver.machine.stats.tenants[0]!.bytes;
   const ids = [0, 1, 2, 3, 4].map(() => JSON.parse(driver.as("ann", "SESSION.OPEN")));
   const large = ["EVAL", "return string.rep('x', 80000)", "0"];
   expect(ids.map((id) => inSession(driver, "ann", id, 1, large).slice(0, 4))).toEqual([

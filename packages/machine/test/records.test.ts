@@ -223,7 +223,7 @@ describe("records with owners and without deadlines", () => {
     driver.cli("USER.DROP ann");
     driver.passDeadlines(100);
     expect(driver.recordsOf(kind.name).map((key) => key.includes("bob"))).toEqual(Array(1200).fill(true));
-    expect([driver.machine.census.suspended, driver.miscounted()]).toEqual([0, []]);
+    expect([driver.machine.stats.suspended, driver.miscounted()]).toEqual([0, []]);
   });
 
   it("of a suspended module do not hold up the release of a user that has none", () => {
@@ -237,6 +237,6 @@ describe("records with owners and without deadlines", () => {
     driver.cli("USER.DROP ann");
     driver.passDeadlines(100);
     expect(driver.cli("WORK.LIST")).not.toContain("users.release");
-    expect(driver.machine.census.suspended).toBe(1);
+    expect(driver.machine.stats.suspended).toBe(1);
   });
 });

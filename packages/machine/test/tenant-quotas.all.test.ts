@@ -35,13 +35,13 @@ describe("a quota of bytes", () => {
   it.each(Object.entries(FILLINGS))("bounds %s, and releases them", (_, filling) => {
     const driver = withTenant(`BYTES ${QUOTA}`);
     for (let at = 0; at < 30; at++) driver.commit(filling(at));
-    expect(driver.machine.census.tenants[0]!.bytes).toBeGreaterThan(QUOTA / 2);
+    expect(driver.machine.stats.tenants[0]!.bytes).toBeGreaterThan(QUOTA / 2);
     expect(sizeOf(driver)).toBeLessThan(3 * QUOTA);
     driver.commit([["SCRIPT", "FLUSH"], ...["", ...Array(30).keys()].map((at) => ["PANEL.DROP", `p${at}`])]);
     driver.passDeadlines(2 * 24 * 3_600_000);
     // Only the counters of panels and votes stay.
     expect(driver.recordsOf("scripts", "votes").filter((key) => !/^c[a-z]+$/.test(key))).toEqual([]);
-    expect(driver.machine.census.tenants[0]!.bytes).toBeLessThan(400);
+    expect(driver.machine.stats.tenants[0]!.bytes).toBeLessThan(400);
   });
 
   it("is not exceeded by the key of a session", () => {

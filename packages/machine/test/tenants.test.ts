@@ -25,7 +25,7 @@ function asRoot(driver: Driver, line: string): string {
   return reply;
 }
 
-const bytesOf = (driver: Driver): number => driver.machine.census.tenants[0]!.bytes;
+const bytesOf = (driver: Driver): number => driver.machine.stats.tenants[0]!.bytes;
 const LIBRARY = "\"#!lua name=lib\\nredis.register_function('one', function() return 1 end)\"";
 
 describe("a tenant", () => {
@@ -99,7 +99,7 @@ describe("a tenant", () => {
     ]);
     driver.passDeadlines(1000);
     expect([kinds(), driver.kindsOfRecords(), driver.miscounted()]).toEqual(["!,a,l,m,q,u,yc", ["audit"], []]);
-    expect([driver.machine.census.keys, driver.machine.scrub()]).toEqual([0, true]);
+    expect([driver.machine.stats.keys, driver.machine.scrub()]).toEqual([0, true]);
     driver.cli("TENANT.SET shop");
     expect(driver.cli("TENANT.GET shop")).toContain("2) (integer) 17");
   });

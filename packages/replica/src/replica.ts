@@ -28,7 +28,6 @@ import {
 import { commandsOf } from "@quorate/engine";
 import {
   type ByteString,
-  type Census,
   ChangeReader,
   type Cluster,
   type CommandTable,
@@ -38,6 +37,7 @@ import {
   type MachineConfig,
   type Message,
   type Module,
+  type Stats,
 } from "@quorate/machine";
 import {
   type Address,
@@ -510,11 +510,11 @@ class OpenReplica implements OpenedReplica {
     await this.#encryption.rotate(keys, this.#instance.data, this.#options.directory);
   }
 
-  census(): Census | undefined {
+  stats(): Stats | undefined {
     // It reads the store, which a stopping replica closes.
     if (this.#state !== "running") return undefined;
     try {
-      return this.#instance?.machine.census;
+      return this.#instance?.machine.stats;
     } catch (error) {
       this.#instance?.consensus.fail(error);
       return undefined;
@@ -564,9 +564,9 @@ class OpenReplica implements OpenedReplica {
       recovering: this.#instance?.consensus.status().recovering ?? [],
       epochStart: this.epoch.start,
       isOpening: this.#instance === undefined,
-      isOpenBesideUsers: this.census()?.isOpenBesideUsers === true,
-      suspendedWork: this.census()?.suspended ?? 0,
-      stoppedFeeds: this.census()?.journals?.filter(({ isStopped }) => isStopped).length ?? 0,
+      isOpenBesideUsers: this.stats()?.isOpenBesideUsers === true,
+      suspendedWork: this.stats()?.suspended ?? 0,
+      stoppedFeeds: this.stats()?.journals?.filter(({ isStopped }) => isStopped).length ?? 0,
       since: this.#statusHistory?.durations() ?? {},
       logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
       eventLoopLagMs: { p99: p99Ms, max: maxMs },

@@ -13,7 +13,7 @@ import type {
   Proof,
   SignInStamp,
 } from "@quorate/core";
-import type { ByteString, Census, ChangeReader, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
+import type { ByteString, ChangeReader, CommandTable, MachineConfig, Message, Reply, Stats } from "@quorate/machine";
 import type { Address } from "./address.ts";
 
 export type Words = readonly Uint8Array[];
@@ -189,7 +189,7 @@ export interface ReplicaApi {
   /** The data of the cluster exceed `maxmemory`, and nothing can be evicted. */
   readonly isFull: boolean;
   /** Sizes of the state; undefined while there is none. */
-  census(): Census | undefined;
+  stats(): Stats | undefined;
 
   /** The End certificates of this epoch and later ones. They prove themselves, so any client may get them. */
   certificatesFrom(epoch: number): readonly Uint8Array[];

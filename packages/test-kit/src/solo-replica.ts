@@ -190,8 +190,8 @@ class Solo implements SoloReplica {
     this.#take({ kind: "read", words, user, answer });
   }
 
-  census() {
-    return this.machine.census;
+  stats() {
+    return this.machine.stats;
   }
 
   readStale(words: Words, user = ""): Outcome {

@@ -68,7 +68,7 @@ export async function openServer({
   const replica = createSoloReplica(solo);
   const access = createTestAccess(replica);
   const metrics = createMetrics();
-  metrics.watch({ status: () => replica.status(), census: () => undefined, transport: () => undefined });
+  metrics.watch({ status: () => replica.status(), stats: () => undefined, transport: () => undefined });
   const lines: string[] = [];
   const server = await startHttpServer({
     ...testHost(replica, { access, instruments: metrics.instruments, listen, logger: logTo(lines), servers, tls }),

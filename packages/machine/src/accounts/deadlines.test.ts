@@ -4,7 +4,7 @@ import { Batch } from "../store/batch.ts";
 import { MemoryStore } from "../store/memory-store.ts";
 import { Deadlines } from "./deadlines.ts";
 
-/** Several deadlines of two lanes have the same time. */
+/** Several deadlines of two timer queues have the same time. */
 const deadlineOf = (number: number) => ({
   tenant: 0,
   owner: number % 2,
@@ -27,7 +27,10 @@ it("the next deadline is the earliest one after any additions, removals and roll
       const deadlines = new Deadlines(batch, { remove() {} });
       let model = new Set<number>();
       const check = (): void =>
-        assert.equal(Math.min(...Array.from(deadlines.lanes, ({ next }) => next)), deadlineOf(Math.min(...model)).at);
+        assert.equal(
+          Math.min(...Array.from(deadlines.timerQueues, ({ next }) => next)),
+          deadlineOf(Math.min(...model)).at,
+        );
       const apply = (number: number, isAdded: boolean): void => {
         deadlines[isAdded ? "add" : "remove"](deadlineOf(number));
         model[isAdded ? "add" : "delete"](number);

@@ -1,4 +1,4 @@
-// All deadlines, in log time. Each tenant, owner and kind has a lane, in which the deadlines are ordered by time. So lanes can take
+// All deadlines, in log time. Each tenant, owner and kind has a timer queue, in which the deadlines are ordered by time. So timer queues can take
 // turns (run/due-deadlines.ts), and all deadlines of a dropped owner lie behind one prefix.
 //
 //   x tenant owner kind time id
@@ -11,7 +11,7 @@ import { readU48, sized, Unpacker, u48, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { SUBJECT_BYTES_MAX, type Suspensions } from "./suspensions.ts";
 
-export interface LaneName {
+export interface TimerQueueName {
   /** The database of a tenant; 0: none. */
   readonly tenant: number;
   /** The id of a user; `NO_USER` for keys, and for work of the cluster. */
@@ -20,13 +20,13 @@ export interface LaneName {
   readonly kind: string;
 }
 
-export interface Deadline extends LaneName {
+export interface Deadline extends TimerQueueName {
   readonly at: Millis;
   readonly id: ByteString;
 }
 
 const DEADLINES = "x";
-/** Deadlines that one read of a lane brings into memory, and the most that stay there. */
+/** Deadlines that one read of a timer queue brings into memory, and the most that stay there. */
 const PAGE = 16;
 const EARLIEST_MAX = 64;
 
@@ -34,7 +34,7 @@ const EARLIEST_MAX = 64;
 export const deadlinesPrefix = (tenant: number, owner?: number): ByteString =>
   DEADLINES + varint(tenant) + (owner === undefined ? "" : varint(owner));
 
-const prefixOf = ({ tenant, owner, kind }: LaneName): ByteString => deadlinesPrefix(tenant, owner) + sized(kind);
+const prefixOf = ({ tenant, owner, kind }: TimerQueueName): ByteString => deadlinesPrefix(tenant, owner) + sized(kind);
 
 export const isDeadlineKey = (key: ByteString): boolean => key[0] === DEADLINES;
 
@@ -44,14 +44,14 @@ export function deadlineOf(key: ByteString): Deadline {
 }
 
 /** Its fields are only a cache. To refill it reads records, so only code between units of work may ask for `next`. */
-export class Lane implements LaneName {
+export class TimerQueue implements TimerQueueName {
   readonly tenant: number;
   readonly owner: number;
   readonly kind: string;
   readonly prefix: ByteString;
   readonly #batch: Batch;
   /**
-   * The times at the start of the lane, by key. Locks add and remove the earliest deadline all the time, and to read the lane takes
+   * The times at the start of the timer queue, by key. Locks add and remove the earliest deadline all the time, and to read the timer queue takes
    * longer than such a command. A deadline that is missing here is not before `#restFrom`.
    */
   readonly #earliest = new Map<ByteString, Millis>();
@@ -59,8 +59,8 @@ export class Lane implements LaneName {
   #next: Millis | undefined;
   #restFrom: Millis = Number.POSITIVE_INFINITY;
 
-  /** An empty lane. */
-  constructor(batch: Batch, name: LaneName) {
+  /** An empty timer queue. */
+  constructor(batch: Batch, name: TimerQueueName) {
     this.#batch = batch;
     this.tenant = name.tenant;
     this.owner = name.owner;
@@ -119,36 +119,36 @@ export class Deadlines {
   added: Set<ByteString> | undefined;
   readonly #batch: Batch;
   readonly #suspensions: Pick<Suspensions, "remove">;
-  /** By prefix. It contains each lane that has a deadline. */
-  readonly #lanes = new Map<ByteString, Lane>();
+  /** By prefix. It contains each timer queue that has a deadline. */
+  readonly #timerQueues = new Map<ByteString, TimerQueue>();
   /** Since the last mark. */
-  readonly #changed = new Set<Lane>();
+  readonly #changed = new Set<TimerQueue>();
 
   constructor(batch: Batch, suspensions: Pick<Suspensions, "remove">) {
     this.#batch = batch;
     this.#suspensions = suspensions;
     for (let next = this.first(DEADLINES); next !== undefined; ) {
-      const lane = this.#laneOf(next, prefixOf(next));
-      lane.forget();
-      next = this.first(DEADLINES, endOf(lane.prefix));
+      const timerQueue = this.#timerQueueOf(next, prefixOf(next));
+      timerQueue.forget();
+      next = this.first(DEADLINES, endOf(timerQueue.prefix));
     }
   }
 
   add(deadline: Deadline): void {
-    const lane = this.#laneOf(deadline, prefixOf(deadline));
-    const key = lane.prefix + u48(deadline.at) + deadline.id;
+    const timerQueue = this.#timerQueueOf(deadline, prefixOf(deadline));
+    const key = timerQueue.prefix + u48(deadline.at) + deadline.id;
     if (key.length > SUBJECT_BYTES_MAX) throw errors.nameTooLong();
     this.#batch.put(key, "");
     this.added?.add(key);
-    lane.added(key, deadline.at);
+    timerQueue.added(key, deadline.at);
   }
 
   /** Also if it is suspended. */
   remove(deadline: Deadline): void {
-    const lane = this.#laneOf(deadline, prefixOf(deadline));
-    const key = lane.prefix + u48(deadline.at) + deadline.id;
+    const timerQueue = this.#timerQueueOf(deadline, prefixOf(deadline));
+    const key = timerQueue.prefix + u48(deadline.at) + deadline.id;
     this.#batch.delete(key);
-    lane.removed(key, deadline.at);
+    timerQueue.removed(key, deadline.at);
     this.#suspensions.remove(key);
   }
 
@@ -162,7 +162,7 @@ export class Deadlines {
     return this.#batch.peek(key) !== undefined;
   }
 
-  /** What run/due-deadlines.ts keeps about the turns of lanes. No undo changes it. */
+  /** What run/due-deadlines.ts keeps about the turns of timer queues. No undo changes it. */
   get turns(): ByteString {
     return this.#batch.peek(TURNS_KEY) ?? "";
   }
@@ -171,10 +171,11 @@ export class Deadlines {
     if (record !== this.turns) this.#batch.set(TURNS_KEY, record || undefined);
   }
 
-  /** The lanes with deadlines, in an order that differs between replicas. Only between units of work. */
-  get lanes(): Iterable<Lane> {
-    for (const lane of this.#lanes.values()) if (lane.next === Infinity) this.#lanes.delete(lane.prefix);
-    return this.#lanes.values();
+  /** The timer queues with deadlines, in an order that differs between replicas. Only between units of work. */
+  get timerQueues(): Iterable<TimerQueue> {
+    for (const timerQueue of this.#timerQueues.values())
+      if (timerQueue.next === Infinity) this.#timerQueues.delete(timerQueue.prefix);
+    return this.#timerQueues.values();
   }
 
   /** No earlier change will be undone. */
@@ -184,13 +185,13 @@ export class Deadlines {
 
   /** Changes since the last mark were undone. */
   rollback(): void {
-    for (const lane of this.#changed) lane.forget();
+    for (const timerQueue of this.#changed) timerQueue.forget();
   }
 
-  #laneOf(name: LaneName, prefix: ByteString): Lane {
-    let lane = this.#lanes.get(prefix);
-    if (lane === undefined) this.#lanes.set(prefix, (lane = new Lane(this.#batch, name)));
-    this.#changed.add(lane);
-    return lane;
+  #timerQueueOf(name: TimerQueueName, prefix: ByteString): TimerQueue {
+    let timerQueue = this.#timerQueues.get(prefix);
+    if (timerQueue === undefined) this.#timerQueues.set(prefix, (timerQueue = new TimerQueue(this.#batch, name)));
+    this.#changed.add(timerQueue);
+    return timerQueue;
   }
 }

@@ -138,7 +138,7 @@ export class Records implements StoreReader {
   }
 
   /**
-   * Adds a deadline. `kind` is the name of a kind of this module, and `at` is log time. `owner` is the id of a user, whose lane gets the deadline;
+   * Adds a deadline. `kind` is the name of a kind of this module, and `at` is log time. `owner` is the id of a user, whose timer queue gets the deadline;
    * without it, the deadline belongs to the cluster or the tenant. To move a deadline, clear it with the same four values.
    */
   setDeadline(kind: string, id: ByteString, at: Millis, owner: number = NO_USER): void {

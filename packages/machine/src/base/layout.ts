@@ -25,7 +25,7 @@
 //   w b                            the same for bytes
 //   w r                            the bytes that all members may write in a second
 //   w s                            the scripts whose compilation a member has paid for
-//   w t                            the turns of lanes, while deadlines are late (run/due-deadlines.ts)
+//   w t                            the turns of timer queues, while deadlines are late (run/due-deadlines.ts)
 //   z ...                          suspended work (suspensions.ts)
 //   y ...                          tenants (accounts/tenants.ts)
 import { afterPrefix, type ByteString } from "./byte-string.ts";

@@ -72,7 +72,7 @@ export interface ProjectedChange {
   readonly stepsMax: number;
 }
 
-export interface ProjectionCensus {
+export interface ProjectionStats {
   readonly count: number;
   readonly bytes: number;
 }
@@ -165,7 +165,7 @@ export class Projections {
     return earliest;
   }
 
-  get census(): ProjectionCensus {
+  get stats(): ProjectionStats {
     const { batch, meta } = this.#parts;
     const sizes = [...meta.projections].flatMap(([keyspace, all]) =>
       all.filter((each) => !isJournal(each)).map(({ id }) => sizeIn(batch.peek(recordsPrefix(keyspace, id)))),

@@ -1,9 +1,9 @@
-// Runs due deadlines as units of work. The tenant of a lane pays for them. A deadline that fails is suspended.
+// Runs due deadlines as units of work. The tenant of a timer queue pays for them. A deadline that fails is suspended.
 //
-// Lanes take turns: the lane that has used the fewest steps runs next. While deadlines are late, a record keeps those steps for the
-// next commit. So a lane with cheap deadlines never waits behind a second large deadline of another lane.
+// Timer queues take turns: the queue that has used the fewest steps runs next. While deadlines are late, a record keeps those steps for the
+// next commit. So a queue with cheap deadlines never waits behind a second large deadline of another queue.
 import { invariant, type Millis } from "@quorate/core";
-import { type Deadline, deadlineOf, type Lane, type LaneName } from "../accounts/deadlines.ts";
+import { type Deadline, deadlineOf, type TimerQueue, type TimerQueueName } from "../accounts/deadlines.ts";
 import { SUBJECTS } from "../accounts/suspensions.ts";
 import { type ByteString, compareByteStrings } from "../base/byte-string.ts";
 import { sized, Unpacker, varint } from "../base/packing.ts";
@@ -20,8 +20,9 @@ export interface Pass {
   readonly runsCommands: boolean;
 }
 
-interface Queue {
-  readonly lane: Lane;
+/** A timer queue with due deadlines, during one pass. */
+interface DueQueue {
+  readonly timerQueue: TimerQueue;
   readonly kind: RegisteredDeadline;
   /** The time of its first deadline when the pass began. */
   readonly since: Millis;
@@ -31,7 +32,7 @@ interface Queue {
   last: ByteString | undefined;
 }
 
-export function kindOf({ commands }: KernelContext, { kind }: LaneName): RegisteredDeadline {
+export function kindOf({ commands }: KernelContext, { kind }: TimerQueueName): RegisteredDeadline {
   const found = commands.deadlines.get(kind);
   invariant(
     found !== undefined,
@@ -40,14 +41,14 @@ export function kindOf({ commands }: KernelContext, { kind }: LaneName): Registe
   return found;
 }
 
-/** The log time from which the payers of a lane have steps. Background work does not wait for them. */
-function readyAt(context: KernelContext, lane: Lane): Millis {
+/** The log time from which the payers of a timer queue have steps. Background work does not wait for them. */
+function readyAt(context: KernelContext, timerQueue: TimerQueue): Millis {
   const { rateLimits, suspensions, tenants } = context;
-  const { module, payersOf, runsCommands } = kindOf(context, lane);
+  const { module, payersOf, runsCommands } = kindOf(context, timerQueue);
   // The release of a removed tenant deletes its deadlines.
-  if (!tenants.exists(lane.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
+  if (!tenants.exists(timerQueue.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
   if (runsCommands !== true) return 0;
-  const tenant = tenants.at(lane.tenant);
+  const tenant = tenants.at(timerQueue.tenant);
   return Math.max(
     payersOf === undefined ? rateLimits.readyAt(NO_MEMBER) : 0,
     tenant === undefined ? 0 : tenants.readyAt(tenant, false),
@@ -57,8 +58,8 @@ function readyAt(context: KernelContext, lane: Lane): Millis {
 /** The log time at which the first deadline can run; `Infinity` if there is none. */
 export function nextDeadline(context: KernelContext): Millis {
   let next = Infinity;
-  for (const lane of context.deadlines.lanes)
-    if (lane.next < next) next = Math.min(next, Math.max(lane.next, readyAt(context, lane)));
+  for (const timerQueue of context.deadlines.timerQueues)
+    if (timerQueue.next < next) next = Math.min(next, Math.max(timerQueue.next, readyAt(context, timerQueue)));
   return next;
 }
 
@@ -68,9 +69,9 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
   const queues = dueQueues(context);
   if (queues.length === 0) return;
   const steps = readTurns(context);
-  for (const queue of queues) queue.steps = steps.get(queue.lane.prefix) ?? 0;
+  for (const queue of queues) queue.steps = steps.get(queue.timerQueue.prefix) ?? 0;
   queues.sort(nextLast);
-  const late: Queue[] = [];
+  const late: DueQueue[] = [];
   // The commit keeps the records of its deadlines in memory.
   let [count, items, bytes, projected] = [0, 0, 0, 0];
   const added = new Set<ByteString>();
@@ -79,8 +80,8 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
     if (key === undefined) continue;
     const isAtLimit = count >= pass.count || bytes >= config.writtenBytesPerCommit || projected >= pass.projectionSteps;
     if (isAtLimit || (queue.kind.runsCommands === true && (!pass.runsCommands || budget.isSpent))) late.push(queue);
-    else if (readyAt(context, queue.lane) > context.time) {
-      // A lane that waits only for the shared rate limit keeps its claim to the next turn.
+    else if (readyAt(context, queue.timerQueue) > context.time) {
+      // A timer queue that waits only for the shared rate limit keeps its claim to the next turn.
       if (context.rateLimits.readyAt(NO_MEMBER) > context.time) late.push(queue);
     } else {
       const [{ recordBytes, stepsUsed }, projectionSteps] = [budget, projections.steps];
@@ -94,7 +95,7 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
       items += progress?.items ?? 0;
       bytes += budget.recordBytes - recordBytes;
       if (queue.kind.runsCommands !== true) projected += projections.steps - projectionSteps;
-      steps.set(queue.lane.prefix, (queue.steps += 1 + budget.stepsUsed - stepsUsed));
+      steps.set(queue.timerQueue.prefix, (queue.steps += 1 + budget.stepsUsed - stepsUsed));
       queues.splice(placeOf(queues, queue), 0, queue);
       yield;
     }
@@ -102,21 +103,28 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
   writeTurns(context, steps, late);
 }
 
-function dueQueues(context: KernelContext): Queue[] {
-  const queues: Queue[] = [];
-  for (const lane of context.deadlines.lanes)
-    if (lane.next <= context.time)
-      queues.push({ lane, kind: kindOf(context, lane), since: lane.next, steps: 0, keys: [], last: undefined });
+function dueQueues(context: KernelContext): DueQueue[] {
+  const queues: DueQueue[] = [];
+  for (const timerQueue of context.deadlines.timerQueues)
+    if (timerQueue.next <= context.time)
+      queues.push({
+        timerQueue,
+        kind: kindOf(context, timerQueue),
+        since: timerQueue.next,
+        steps: 0,
+        keys: [],
+        last: undefined,
+      });
   return queues;
 }
 
-const nextLast = (one: Queue, other: Queue): number =>
+const nextLast = (one: DueQueue, other: DueQueue): number =>
   other.steps - one.steps ||
   other.since - one.since ||
   compareByteStrings(other.kind.name, one.kind.name) ||
-  compareByteStrings(other.lane.prefix, one.lane.prefix);
+  compareByteStrings(other.timerQueue.prefix, one.timerQueue.prefix);
 
-function placeOf(queues: readonly Queue[], queue: Queue): number {
+function placeOf(queues: readonly DueQueue[], queue: DueQueue): number {
   let [low, high] = [0, queues.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
@@ -128,11 +136,11 @@ function placeOf(queues: readonly Queue[], queue: Queue): number {
 
 function nextKey(
   { deadlines, time }: KernelContext,
-  queue: Queue,
+  queue: DueQueue,
   added: ReadonlySet<ByteString>,
 ): ByteString | undefined {
   for (;;) {
-    if (queue.keys.length === 0) queue.keys = queue.lane.due(time, queue.last).reverse();
+    if (queue.keys.length === 0) queue.keys = queue.timerQueue.due(time, queue.last).reverse();
     const key = (queue.last = queue.keys.pop());
     // An earlier deadline of this commit may have removed this one.
     if (key === undefined || (!added.has(key) && deadlines.has(key))) return key;
@@ -164,7 +172,7 @@ function runDeadline(context: KernelContext, key: ByteString, kind: RegisteredDe
   return undefined;
 }
 
-/** The steps by which lanes are ahead of a late one, by their prefixes. */
+/** The steps by which timer queues are ahead of a late one, by their prefixes. */
 function readTurns({ deadlines }: KernelContext): Map<ByteString, number> {
   const steps = new Map<ByteString, number>();
   for (const from = new Unpacker(deadlines.turns); !from.done; ) steps.set(from.sized(), from.varint());
@@ -174,11 +182,11 @@ function readTurns({ deadlines }: KernelContext): Map<ByteString, number> {
 function writeTurns(
   { deadlines }: KernelContext,
   steps: ReadonlyMap<ByteString, number>,
-  late: readonly Queue[],
+  late: readonly DueQueue[],
 ): void {
   const least = late.reduce((min, queue) => Math.min(min, queue.steps), Infinity);
   let record = "";
-  // A late lane that has had a turn stays one step ahead of a lane that becomes due later.
+  // A late queue that has had a turn stays one step ahead of a queue that becomes due later.
   for (const [prefix, used] of steps)
     if (used >= least) record += sized(prefix) + varint(Math.max(1, Math.ceil(used - least)));
   deadlines.turns = record;

@@ -122,7 +122,7 @@ export interface RecordKind<Context = CommandContext> extends RecordsName {
   discard?(context: Context, key: ByteString): void;
 }
 
-/** Work that runs once when log time has reached its deadline. The lanes of all kinds and owners take turns. */
+/** Work that runs once when log time has reached its deadline. The timer queues of all kinds and owners take turns. */
 export interface DeadlineKind<Context = CommandContext> {
   /** `MODULE.WORD`. It is stored with each deadline. */
   readonly name: string;

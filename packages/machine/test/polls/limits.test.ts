@@ -124,9 +124,9 @@ describe("many votes at once", () => {
     for (let opened = 0; opened < count; opened += 500)
       driver.commit(Array(500).fill("VOTE.OPEN p s 10 ELSE 2 INCR n".split(" ")));
     driver.pass(10);
-    expect(driver.machine.census.polls.open).toBe(count - driver.machine.config.deadlinesPerCommit);
+    expect(driver.machine.stats.polls.open).toBe(count - driver.machine.config.deadlinesPerCommit);
     expect(driver.cli(`VOTE.CAST ${count} v0 yes`)).toContain("CLOSED the deadline");
-    while (driver.machine.census.polls.open > 0) driver.pass(1);
+    while (driver.machine.stats.polls.open > 0) driver.pass(1);
     expect(driver.cli("GET n")).toBe(`"${count}"`);
   });
 
@@ -135,7 +135,7 @@ describe("many votes at once", () => {
     for (let vote = 0; vote < 7; vote++) driver.cli(`VOTE.OPEN p s 1 ELSE ${ENDLESS}`);
     const open = [1, 2, 3].map(() => {
       driver.pass(1);
-      return driver.machine.census.polls.open;
+      return driver.machine.stats.polls.open;
     });
     expect(open).toEqual([4, 1, 0]);
   });

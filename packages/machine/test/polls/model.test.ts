@@ -163,7 +163,7 @@ it("votes reply, end and run their commands as the reference does, and leave no 
       );
     }
     const inState = (state: string): number => reference.votes.filter((vote) => vote.state === state).length;
-    const { open, ended } = driver.machine.census.polls;
+    const { open, ended } = driver.machine.stats.polls;
     for (const [state, votes] of Object.entries({ open, ...ended })) expect(votes).toBe(inState(state));
     for (const { rule, state } of reference.votes) endings.add(`${rule} ${state}`);
     run("PANEL.DROP", "p");

@@ -59,7 +59,7 @@ describe("a panel with a grant", () => {
     driver.as("bob", `VOTE.OPEN own s 1000 THEN 7 ${open}`);
     driver.pass(1);
     expect(approve(driver, 1, "bob")).toBe("failed");
-    expect(driver.machine.census.polls.open).toBe(0);
+    expect(driver.machine.stats.polls.open).toBe(0);
   });
 
   // The check at the opening sees only the outer command.

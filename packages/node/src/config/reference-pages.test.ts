@@ -58,7 +58,7 @@ describe("docs/reference/metrics.md", () => {
     const transport = () => ({ peers, refused: newRefusalCounters(), handshakes: 0 });
     made.watch({
       status: () => statusReport(),
-      census: () => ({
+      stats: () => ({
         keys: 1,
         leases: 0,
         sessions: 0,

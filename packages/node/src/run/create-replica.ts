@@ -118,7 +118,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
   });
   metrics.watch({
     status: () => replica.status(),
-    census: () => replica.census(),
+    stats: () => replica.stats(),
     transport: () => transport?.facts(),
     directory: options.directory,
   });

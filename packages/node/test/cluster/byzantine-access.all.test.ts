@@ -106,7 +106,7 @@ it("a member's key and process create no user, act for no other user, repeat not
   await client.close();
   expect(await quorate(["call", "--json", "USER.LIST"])).toContain('["admin","app","eve","shop"]');
   expect(await quorate(["call", "SESSION.LIST"])).toBe("(empty array)");
-  expect(cluster.replica(0).census()?.refusedCommands?.get("r4")).toBeGreaterThan(3 * attacks.length);
+  expect(cluster.replica(0).stats()?.refusedCommands?.get("r4")).toBeGreaterThan(3 * attacks.length);
 });
 
 it("a repeated sign-in writes nothing, a password counts only at its member, and an observer speaks for no password user", async () => {
@@ -162,7 +162,7 @@ it("a repeated sign-in and repeated commands cost an honest member little, and d
   expect([await submissions(unsigned), await submissions(forged), await submissions(valid!)]).toEqual([0, 0, 8]);
   vi.spyOn(cluster.replica(0), "now").mockReturnValue(Date.now());
   expect(await submissions(expired!)).toBe(8);
-  expect(cluster.replica(0).census()?.refusedCommands?.size).toBe(0);
+  expect(cluster.replica(0).stats()?.refusedCommands?.size).toBe(0);
 });
 
 it("the signature of a key user proves its refusal in the audit log, and a password user learns no URL of another member", async () => {

@@ -10,9 +10,9 @@ import { replyValue, wordsOf, write } from "../power/requests.ts";
 it("a replica that has stopped reads no figures from its state", async () => {
   const cluster = await createLocalCluster({ replicas: 1 });
   const replica = cluster.replicas[0]!;
-  expect(replica.census()).toBeDefined();
+  expect(replica.stats()).toBeDefined();
   await cluster.close();
-  expect(replica.census()).toBeUndefined();
+  expect(replica.stats()).toBeUndefined();
 });
 
 it("a replica opens no ninth backup until one is closed", async () => {

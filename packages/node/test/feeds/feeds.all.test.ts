@@ -89,7 +89,7 @@ it("a feed stays inside its tenant, and ends with it", () => {
   expect(driver.take("f").slice(1)).toEqual(["SET a 1"]);
   driver.user = "";
   for (const line of ["USER.DROP web CASCADE", "TENANT.DROP shop"]) driver.cli(line);
-  expect(driver.machine.census.journals).toEqual([]);
+  expect(driver.machine.stats.journals).toEqual([]);
 });
 
 it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or maxmemory", (policy) => {
@@ -235,7 +235,7 @@ it("the gauges count feeds, stopped feeds and entries", async () => {
     metrics.stop();
     return replica.close();
   });
-  metrics.watch({ status: () => replica.status(), census: () => driver.machine.census, transport: () => undefined });
+  metrics.watch({ status: () => replica.status(), stats: () => driver.machine.stats, transport: () => undefined });
   for (const line of ["FEED.CREATE g PREFIX a", "XADD quorate:feed:f * x y", "SET a 1"]) driver.cli(line);
   const { text } = await metrics.instruments.scrape();
   expect(text.match(/^quorate_feed.*/gm)).toEqual([

@@ -257,7 +257,7 @@ it.each(Array.from({ length: scaled({ small: 1, all: 2, long: 600 }) }, (_, at) 
         user,
         chance.some(1, 6, () => located(misuse(chance, `n${at}`))),
       );
-      expect(source.machine.census.tenants[0]?.keys ?? 0).toBeLessThanOrEqual(10 + NAMES.length);
+      expect(source.machine.stats.tenants[0]?.keys ?? 0).toBeLessThanOrEqual(10 + NAMES.length);
       expect(keyBytesIn(source)).toBeLessThan(2 * LIMIT);
       const streams = NAMES.map((name) => source.query([...home, "XRANGE", `quorate:feed:${name}`, "-", "+"]));
       const payload = JSON.stringify(streams).replaceAll(/[^#]/g, "").length;

@@ -73,13 +73,13 @@ it.each(Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }))(
       // While eviction is suspended, the cluster is at `maxmemory` for all tenants.
       if (kind !== "eviction") expect(viewOfAnn(world), `call ${faultAt}`).toEqual(['"1"', "second", "(integer) 1"]);
       // An exception in a stored command is only the error of that command.
-      if (world.machine.census.suspended === 0) continue;
+      if (world.machine.stats.suspended === 0) continue;
       suspensions++;
       expect(world.nextDeadline ?? Infinity, "suspended work asks for no commit").toBeGreaterThan(world.time + 1);
       expect(world.read("root", "WORK.LIST")).toContain(`"${kind}"`);
       expect(world.as("root", "WORK.RETRY 1")).toBe("(integer) 1");
       world.passDeadlines(1000);
-      expect([world.machine.census.suspended, world.machine.isFull, world.machine.scrub()]).toEqual([0, false, true]);
+      expect([world.machine.stats.suspended, world.machine.isFull, world.machine.scrub()]).toEqual([0, false, true]);
     }
     expect(suspensions).toBeGreaterThan(0);
   },
@@ -127,7 +127,7 @@ it.each(FAMILIES)("a command of the family %s that throws is undone", (family) =
       // A transaction or a script can continue after a nested command has failed.
       if (reply.kind === "error" && example.command.within === undefined && example.command.runsScript !== true)
         expect(dataOf(world), what).toEqual(before);
-      expect([world.miscounted(), world.machine.scrub(), world.machine.census.suspended], what).toEqual([[], true, 0]);
+      expect([world.miscounted(), world.machine.scrub(), world.machine.stats.suspended], what).toEqual([[], true, 0]);
     }
   }
 });
@@ -174,5 +174,5 @@ it("an administrator drops a suspended timer together with its record", () => {
 it("a timer that its user cancels is no longer suspended", () => {
   const { world } = runWithFault("timers.run", DEADLINE_LOADS["timers.run"]!, 1);
   world.must("eve", "TIMER.CANCEL k0");
-  expect(world.machine.census.suspended).toBe(0);
+  expect(world.machine.stats.suspended).toBe(0);
 });

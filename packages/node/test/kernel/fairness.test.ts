@@ -46,7 +46,7 @@ it.each(Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }))(
     const served = [0, DUE_MS].map((pause) => {
       world.time += pause;
       // The commands of the load itself may have used the rate limit.
-      world.time += Math.max(...world.machine.census.rateLimitWaitMs!.values());
+      world.time += Math.max(...world.machine.stats.rateLimitWaitMs!.values());
       let count = 0;
       for (let commit = 0; commit < 50; commit++, world.time += 20) if (world.run("DEL", "a").kind !== "error") count++;
       return count;

@@ -56,7 +56,7 @@ function start(name: string): World {
 function finish(world: World): void {
   world.time += 2 * DUE_MS;
   for (let commits = 0; commits < 50 && (world.nextDeadline ?? Infinity) <= world.time; commits++) world.commit([]);
-  if (world.machine.census.suspended > 0) throw new Error(world.read("", "WORK.LIST"));
+  if (world.machine.stats.suspended > 0) throw new Error(world.read("", "WORK.LIST"));
 }
 
 /** The families and words whose copies have run. */

@@ -14,5 +14,5 @@ it("fields with the largest names expire under 16 feeds, and no work is suspende
   world.time += 50_001;
   // With more commands, a commit removes more fields.
   world.many("eve", 2000, (name) => ["ECHO", name]);
-  expect([world.read("eve", "HLEN", "k"), world.machine.census.suspended]).toEqual(["(integer) 1", 0]);
+  expect([world.read("eve", "HLEN", "k"), world.machine.stats.suspended]).toEqual(["(integer) 1", 0]);
 });

@@ -74,7 +74,7 @@ it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %
       if (event === "a removed tenant") expect(keys.filter(isOfTenant), what).toEqual([]);
       if (event === "a removed tenant" || event === "namesakes") {
         expect(keys.filter(isOfFirstUsers), what).toEqual([]);
-        expect(world.machine.census.journals, what).toEqual([]);
+        expect(world.machine.stats.journals, what).toEqual([]);
       }
       if (event === "namesakes") expect(world.read("eve", "TIMER.LIST"), what).toBe("(empty array)");
       world.passDeadlines(11 * DUE_MS);
@@ -82,7 +82,7 @@ it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %
     });
     expect(restarted!.machine.digest, what).toBe(steady!.machine.digest);
     expect(steady!.read("root", "WORK.LIST"), what).toBe("(empty array)");
-    expect([steady!.miscounted(), steady!.machine.census.sessions], what).toEqual([[], 0]);
+    expect([steady!.miscounted(), steady!.machine.stats.sessions], what).toEqual([[], 0]);
   }
 });
 
@@ -106,9 +106,9 @@ it("two writes of a large collection in one commit leave no record after a flush
       keysOfLast(mover).flatMap((source) => {
         const [words] = withWord(mover.lines.slice(-1), source, key);
         world.all("eve", [["FLUSHALL"], ...first.lines.slice(0, -1)]);
-        const { keys } = world.machine.census;
+        const { keys } = world.machine.stats;
         world.all("eve", [words!]);
-        return world.machine.census.keys > keys ? [words!] : [];
+        return world.machine.stats.keys > keys ? [words!] : [];
       }),
     );
     const large = grown(first.lines.slice(0, -1), 1500);

@@ -1,7 +1,7 @@
 // Samples of the last hour for the console: rates, latencies, memory and disk, and recent events.
 // Longer history is the task of Prometheus.
 import type { FigureName, FiguresReport, StatusReport } from "@quorate/client/api";
-import type { Census } from "@quorate/machine";
+import type { Stats } from "@quorate/machine";
 import { Durations } from "./durations.ts";
 import { Events } from "./events.ts";
 import type { ReplicaObserver } from "./observer.ts";
@@ -12,7 +12,7 @@ const SAMPLES_MAX = 1_800;
 export interface FiguresSources {
   status(): StatusReport;
   /** Undefined while there is no state. */
-  census(): Census | undefined;
+  stats(): Stats | undefined;
   /** Undefined without a data directory, or if its disk fails. */
   freeBytes(): number | undefined;
 }
@@ -101,7 +101,7 @@ export class Figures {
       cpu: rate((cpu - this.#cpuMicroseconds) / 1e6, seconds),
       memoryBytes: process.memoryUsage.rss(),
       logBytes: status.storage.logBytes,
-      keys: sources.census()?.keys ?? null,
+      keys: sources.stats()?.keys ?? null,
     });
     if (this.#samples.length > SAMPLES_MAX) this.#samples.shift();
     for (const durations of [this.#writes, this.#reads, this.#syncs]) durations.clear();

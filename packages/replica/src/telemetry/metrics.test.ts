@@ -38,7 +38,7 @@ function metrics() {
   const made = createMetrics();
   made.watch({
     status: () => STATUS,
-    census: () => ({
+    stats: () => ({
       projections: { count: 1, bytes: 100 },
       keys: 7,
       leases: 2,
@@ -129,7 +129,7 @@ describe("createMetrics", () => {
     let reads = 0;
     let status = STATUS;
     made.watch({
-      census: () => undefined,
+      stats: () => undefined,
       status: () => {
         reads += 1;
         return status;
@@ -195,7 +195,7 @@ it("a member and its successor of the same name have one series, that of the pre
     { ...first!, role: "leaving" as const },
     { ...second!, name: "b" },
   ];
-  made.watch({ status: () => STATUS, census: () => undefined, transport: () => ({ ...facts(), peers }) });
+  made.watch({ status: () => STATUS, stats: () => undefined, transport: () => ({ ...facts(), peers }) });
   made.stop();
   const series = samples(await scrape(made)).filter((line) => /peer_bytes_total.*"in"/.test(line));
   expect(series).toEqual([expect.stringMatching(/peer="b".* 20$/)]);

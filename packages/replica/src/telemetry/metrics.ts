@@ -1,6 +1,6 @@
 // The metrics of a replica. Its servers add their own with `instruments`. docs/reference/metrics.md lists all.
 import type { StatusReport } from "@quorate/client/api";
-import type { Census } from "@quorate/machine";
+import type { Stats } from "@quorate/machine";
 import type { Instruments } from "@quorate/server";
 import type { TransportFacts } from "../transport/facts.ts";
 import { consensusMetrics } from "./consensus-metrics.ts";
@@ -20,7 +20,7 @@ import {
 export interface MetricsSources {
   status(): StatusReport;
   /** Undefined while there is no state. */
-  census(): Census | undefined;
+  stats(): Stats | undefined;
   /** Undefined while no transport is open. */
   transport(): TransportFacts | undefined;
   /** The data directory, if there is one. */
@@ -44,15 +44,15 @@ export function createMetrics(): Metrics {
     observer: observedBy(consensusMetrics(instruments), figures.observer),
     instruments,
     stop: () => figures.stop(),
-    watch({ census, directory, status, transport }) {
+    watch({ stats, directory, status, transport }) {
       figures.start({
-        census,
+        stats,
         status,
         freeBytes: () => (directory === undefined ? undefined : freeBytesIn(directory)),
       });
       if (directory !== undefined) addDiskMetrics(instruments, directory);
       addStatusMetrics(instruments, oncePerScrape(status));
-      addStateMetrics(instruments, oncePerScrape(census));
+      addStateMetrics(instruments, oncePerScrape(stats));
       addTransportMetrics(instruments, transport);
     },
   };

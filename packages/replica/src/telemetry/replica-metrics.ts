@@ -2,7 +2,7 @@
 import { readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberReport, StatusReport, TransferReport } from "@quorate/client/api";
-import type { Census } from "@quorate/machine";
+import type { Stats } from "@quorate/machine";
 import type { Instruments, SetValue } from "@quorate/server";
 import { type PeerFacts, peersByName, type TransportFacts } from "../transport/facts.ts";
 import { eventLoopLag } from "./event-loop-lag.ts";
@@ -30,11 +30,11 @@ export function addProcessMetrics({ gauge, counterOf }: Instruments): void {
   });
 }
 
-/** `census` returns undefined while there is no state. */
-export function addStateMetrics({ counterOf, gauge }: Instruments, census: () => Census | undefined): void {
-  const count = (name: string, help: string, read: (census: Census) => number): void => {
+/** `stats` returns undefined while there is no state. */
+export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => Stats | undefined): void {
+  const count = (name: string, help: string, read: (stats: Stats) => number): void => {
     gauge(name, help, (set) => {
-      const current = census();
+      const current = stats();
       if (current !== undefined) set(read(current));
     });
   };
@@ -68,7 +68,7 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
     "unauthorized_commands_total",
     "Commands that a member has written for a user that it may not speak for.",
     (set) => {
-      for (const [member, commands] of census()?.refusedCommands ?? []) set(commands, { member });
+      for (const [member, commands] of stats()?.refusedCommands ?? []) set(commands, { member });
     },
     ["member"],
   );
@@ -76,7 +76,7 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
     "rate_limit_wait_seconds",
     "In Byzantine mode: how long the commands of a member wait for its rate limit of steps or bytes.",
     (set) => {
-      for (const [member, ms] of census()?.rateLimitWaitMs ?? []) set(ms / 1000, { member });
+      for (const [member, ms] of stats()?.rateLimitWaitMs ?? []) set(ms / 1000, { member });
     },
     ["member"],
   );
@@ -84,7 +84,7 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
     "votes_ended_total",
     "Votes that have ended in the whole cluster, by their state.",
     (set) => {
-      for (const [state, votes] of Object.entries(census()?.polls.ended ?? {})) set(votes, { state });
+      for (const [state, votes] of Object.entries(stats()?.polls.ended ?? {})) set(votes, { state });
     },
     ["state"],
   );
@@ -93,16 +93,16 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
     ["bytes", "Size of the keys, values, scripts, timers and votes of a tenant."],
   ] as const) {
     const read = (set: SetValue): void => {
-      for (const tenant of census()?.tenants ?? []) set(tenant[unit], { tenant: tenant.name });
+      for (const tenant of stats()?.tenants ?? []) set(tenant[unit], { tenant: tenant.name });
     };
     gauge(`tenant_${unit}`, help, read, ["tenant"]);
   }
-  const ofTrails = (name: string, help: string, read: (kept: Census["audit"]["admin"]) => number): void => {
+  const ofTrails = (name: string, help: string, read: (kept: Stats["audit"]["admin"]) => number): void => {
     counterOf(
       name,
       help,
       (set) => {
-        for (const [trail, kept] of Object.entries(census()?.audit ?? {})) set(read(kept), { trail });
+        for (const [trail, kept] of Object.entries(stats()?.audit ?? {})) set(read(kept), { trail });
       },
       ["trail"],
     );

@@ -65,7 +65,7 @@ export function spaceRefusal(replica: RunningReplica, command: TableEntry, words
   const [{ commands }, args] = [replica, words.slice(1).map(byteString)];
   const grows =
     mayGrow(commands, command, args) ||
-    (mayGrowJournals(commands, command, args) && replica.census()?.journals?.some(({ isStopped }) => !isStopped));
+    (mayGrowJournals(commands, command, args) && replica.stats()?.journals?.some(({ isStopped }) => !isStopped));
   return grows ? OUT_OF_SPACE : undefined;
 }
 

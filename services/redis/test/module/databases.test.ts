@@ -14,13 +14,13 @@ describe("databases", () => {
     run(driver, 0, "SET", "a", "0");
     run(driver, 3, "TIMER.SET", "t", "100", "SET", "c", "timer");
     const again = new Driver({ time: 2000, store: driver.store });
-    expect(again.machine.census.keys).toBe(3);
+    expect(again.machine.stats.keys).toBe(3);
     again.commit([]);
     expect(again.cli("GET a")).toBe('"0"');
     expect(run(again, 3, "GET", "a")).toEqual({ kind: "null" });
     expect(run(again, 3, "GET", "c")).toEqual({ kind: "bulk", value: "timer" });
     expect(run(again, 0, "EXISTS", "c")).toEqual({ kind: "integer", value: 0 });
-    expect(again.machine.census.keys).toBe(3);
+    expect(again.machine.stats.keys).toBe(3);
   });
 
   it("are as before if a transaction that changed them is undone", () => {

@@ -202,11 +202,11 @@ describe("the user default", () => {
     const { connect, replica, root } = await open(["ACL SETUSER ann on >secret ~* +get"]);
     const [old, subscriber] = [await connect(), await connect()];
     await say(subscriber, "SUBSCRIBE news");
-    expect([await say(old, "SET a 1"), replica.census()?.isOpenBesideUsers]).toEqual(["OK", true]);
+    expect([await say(old, "SET a 1"), replica.stats()?.isOpenBesideUsers]).toEqual(["OK", true]);
     expect(await say(root, "ACL SETUSER default >secret")).toBe("OK");
     expect(await say(old, "GET a")).toMatch(/^-NOAUTH/);
     await subscriber.end();
-    expect(replica.census()?.isOpenBesideUsers).toBe(false);
+    expect(replica.stats()?.isOpenBesideUsers).toBe(false);
     expect(await say(root, "ACL SETUSER default nopass -set")).toBe("OK");
     expect([await say(old, "EXISTS a"), await say(old, "SET a 2")]).toEqual([":1", expect.stringMatching(/^-NOPERM/)]);
   });

@@ -103,7 +103,7 @@ it("fields that expire do not take a tenant far beyond its quota, also with a se
   driver.do("HPEXPIRE large 10 FIELDS 1 gate");
   driver.time += 10;
   driver.do("FT.SEARCH i w1");
-  expect(driver.machine.census.tenants[0]!.bytes).toBeLessThan(10_000);
+  expect(driver.machine.stats.tenants[0]!.bytes).toBeLessThan(10_000);
   expect(driver.info("i", "hash_indexing_failures")).toBe(1);
 });
 

@@ -71,9 +71,9 @@ export function append(context: KernelContext, trail: Trail, fields: object): vo
   records.put(boundsKey(trail), varint(first) + varint(last) + varint(weight) + base);
 }
 
-export type AuditCensus = Readonly<Record<Trail, Pick<Bounds, "first" | "last">>>;
+export type AuditStats = Readonly<Record<Trail, Pick<Bounds, "first" | "last">>>;
 
-export function auditCensus(context: KernelContext): AuditCensus {
+export function auditStats(context: KernelContext): AuditStats {
   const [admin, keys, refused] = TRAILS.map((trail) => {
     const { first, last } = boundsOf(context, trail);
     return { first, last };

@@ -257,14 +257,14 @@ export function readOutcome(context: KernelContext, id: number): Outcome {
 }
 
 /** Counts for monitoring. */
-export interface PollCensus {
+export interface PollStats {
   readonly panels: number;
   readonly open: number;
   /** All votes so far, by how they ended. */
   readonly ended: Readonly<Record<string, number>>;
 }
 
-export function pollCensus(context: KernelContext): PollCensus {
+export function pollStats(context: KernelContext): PollStats {
   const count = (name: string): number => numberIn(context.records(DETAILS).peek(counterKey(name)));
   const ended = Object.fromEntries(STATES.slice(1).map((ending) => [ending, count(ending)]));
   return { panels: count("panels"), open: count("open"), ended };

@@ -44,7 +44,7 @@ export async function examine(
       name: config.member,
       commit: decided,
       undecided,
-      keys: machine.census.keys,
+      keys: machine.stats.keys,
       time: machine.time,
       isComplete: isCurrent && !isDiverged && problems.length === 0 && config.durability !== "memory",
       isDiverged,

@@ -48,7 +48,7 @@ async function verifyStopped(path: string, cluster: Cluster): Promise<StoppedSta
   try {
     await verifyState(store, machine, path);
     if (store.isEmpty) return { path, kind: "empty" };
-    return { path, kind: "verified", index: store.index, keys: machine.census.keys };
+    return { path, kind: "verified", index: store.index, keys: machine.stats.keys };
   } finally {
     await store.close();
   }

@@ -66,7 +66,7 @@ const memory: Section = ({ replica, statistics }) => {
     mem_clients_normal: statistics.heldBytes,
     // Keys and values, which `maxmemory` limits. They are on disk, and only partly in the memory of the process.
     used_memory_dataset: limit.dataBytes,
-    number_of_cached_scripts: replica.census()?.scripts ?? 0,
+    number_of_cached_scripts: replica.stats()?.scripts ?? 0,
     maxmemory: limit.maxmemory,
     maxmemory_human: limit.maxmemory === "0" ? "0B" : human(Number(limit.maxmemory)),
     maxmemory_policy: limit["maxmemory-policy"],

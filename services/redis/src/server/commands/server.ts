@@ -179,7 +179,7 @@ function memoryStats({ client, server: { replica, statistics } }: CommandCall): 
     "peak.allocated": integer(rss),
     "total.allocated": integer(heapUsed),
     "clients.normal": integer(statistics.heldBytes),
-    "keys.count": integer(replica.census()?.keys ?? 0),
+    "keys.count": integer(replica.stats()?.keys ?? 0),
     "dataset.bytes": integer(readLimit(replica).dataBytes),
   });
 }

@@ -26,7 +26,7 @@ const command = fc.oneof(
   fc.constant(["FLUSHALL"]),
 );
 
-it("the census counts the keys and leases that exist, after any commands", () => {
+it("the stats count the keys and leases that exist, after any commands", () => {
   let mostLeases = 0;
   fc.assert(
     fc.property(fc.array(fc.tuple(command, fc.nat(10)), { maxLength: 60, size: "max" }), (steps) => {
@@ -35,7 +35,7 @@ it("the census counts the keys and leases that exist, after any commands", () =>
         driver.time += passes;
         driver.commit([words]);
         const types = ["a", "b", "c"].map((name) => text(driver.query(["TYPE", name])));
-        const { keys, leases } = driver.machine.census;
+        const { keys, leases } = driver.machine.stats;
         expect(keys).toBe(types.filter((type) => type !== "none").length);
         expect(leases).toBe(types.filter((type) => ["lock", "semaphore", "election"].includes(type)).length);
         mostLeases = Math.max(mostLeases, leases);
@@ -47,14 +47,14 @@ it("the census counts the keys and leases that exist, after any commands", () =>
   expect(mostLeases).toBeGreaterThan(1);
 });
 
-it("the census counts open sessions", () => {
+it("the stats count open sessions", () => {
   const driver = new Driver();
   driver.run("SESSION.OPEN", "TIMEOUT", "1000");
   driver.run("SESSION.OPEN", "TIMEOUT", "60000");
-  expect(driver.machine.census.sessions).toBe(2);
+  expect(driver.machine.stats.sessions).toBe(2);
   driver.time += 2_000;
   driver.commit([]);
-  expect(driver.machine.census.sessions).toBe(1);
+  expect(driver.machine.stats.sessions).toBe(1);
 });
 
 function text(reply: Reply | { readonly deadline: number }): string {
@@ -62,15 +62,15 @@ function text(reply: Reply | { readonly deadline: number }): string {
   return reply.text;
 }
 
-it("the census counts loaded scripts, and the 500 newest of those that only EVAL ran", () => {
+it("the stats count loaded scripts, and the 500 newest of those that only EVAL ran", () => {
   const driver = new Driver();
   driver.commit([
     ["EVAL", "return 0", "0"],
     ["SCRIPT", "LOAD", "return 0"],
   ]);
-  expect(driver.machine.census.scripts).toBe(1);
+  expect(driver.machine.stats.scripts).toBe(1);
   driver.commit(Array.from({ length: 600 }, (_, number) => ["EVAL", `return ${number}`, "0"]));
-  expect(driver.machine.census.scripts).toBe(501);
+  expect(driver.machine.stats.scripts).toBe(501);
   driver.run("SCRIPT", "FLUSH");
-  expect(driver.machine.census.scripts).toBe(0);
+  expect(driver.machine.stats.scripts).toBe(0);
 });
