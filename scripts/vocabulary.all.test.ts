@@ -35,5 +35,7 @@ function isOld(text: string): boolean {
     .replace(/([a-z\d])([A-Z])/g, "$1 $2")
     .toLowerCase()
     .split(/[^a-z]+/)
-    .some((word) => OLD_NAME.test(word));
+    .some((word) => OLD_NAME.test(word) || OLD_KERNEL_NAME.test(word));
 }
+
+const OLD_KERNEL_NAME = /^(census|projections?|upkeep)$/;

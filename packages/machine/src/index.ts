@@ -17,7 +17,7 @@ export {
   STEP_LIMIT_MAX,
 } from "./accounts/budget.ts";
 export type { Deadline } from "./accounts/deadlines.ts";
-export type { Projection } from "./accounts/meta.ts";
+export type { DerivedIndex } from "./accounts/meta.ts";
 export { POSTPONED, RESUME } from "./accounts/postponed.ts";
 export { NO_USER, type OwnerId } from "./accounts/usage.ts";
 export {
@@ -158,28 +158,28 @@ export { type UserChange, userChanges } from "./features/users/commands.ts";
 export { ballotMessage } from "./features/votes/signature.ts";
 export type { Collection } from "./keys/collection.ts";
 export { CountedIndex, filtered, isBulk, isLargePart, type TreeEdit, type TreeEntry } from "./keys/counted-index.ts";
-export type { LocatedProjection } from "./keys/databases.ts";
+export type { LocatedDerivedIndex } from "./keys/databases.ts";
+export type { CaptureChange, ChangeRecord, DerivedIndexRecords, IndexedChange } from "./keys/derived-indexes.ts";
 export { DOCUMENT, type KeyEntry } from "./keys/headers.ts";
 export { EVICTION_POLICIES, recentUses } from "./keys/key-uses.ts";
 export { EXPIRE_AT_MAX, keyBytes } from "./keys/keyspace.ts";
-export type { JournalChange, Note, ProjectedChange, ProjectionRecords } from "./keys/projections.ts";
 export { createMachine, type Machine, type MachineOptions, type Stats } from "./machine.ts";
 export { piecesFrom, type Restoration, restoreAsNew, SnapshotError } from "./machine-snapshot.ts";
 export type { CommandContext, HostKeys, HostRecords, UnpaidWork } from "./run/host.ts";
 export type { CommandTable, TableEntry } from "./run/kernel-context.ts";
 export type {
+  CaptureCounts,
+  CaptureHooks,
   CommandDefinition,
   CommandFamily,
   DeadlineKind,
-  JournalCounts,
-  JournalHooks,
   Module,
   RecordKind,
   ScheduledWork,
   Turn,
 } from "./run/module.ts";
 export type { WorkObserver } from "./run/runner.ts";
-export { commandsWithin, type InnerCommand, mayGrow, mayGrowJournals } from "./run/table.ts";
+export { commandsWithin, type InnerCommand, mayGrow, mayGrowCaptures } from "./run/table.ts";
 export { Batch } from "./store/batch.ts";
 export { cryptographicDigester } from "./store/cryptographic-digester.ts";
 export { type ContentHash, type Digester, fastDigester } from "./store/digester.ts";

@@ -46,18 +46,25 @@ import { createFirstUsers } from "./features/users/first-users.ts";
 import { lacksKeyAdministrator } from "./features/users/trust.ts";
 import { foundFirstOperators } from "./features/votes/operators.ts";
 import { type PollStats, pollStats } from "./features/votes/polls.ts";
+import { type DerivedIndexStats, isCapture } from "./keys/derived-indexes.ts";
 import { isEvicting } from "./keys/eviction.ts";
 import { DeadlinePassed } from "./keys/keyspace.ts";
-import { isJournal, type ProjectionStats } from "./keys/projections.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
-import { continueProjections, countUses, deliverNotes, evict, reclaim, runHook } from "./run/background-work.ts";
+import {
+  continueDerivedIndexes,
+  countUses,
+  deliverChangeRecords,
+  evict,
+  reclaim,
+  runHook,
+} from "./run/background-work.ts";
 import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
 import type { CommandTable } from "./run/kernel-context.ts";
-import type { JournalCounts, Module } from "./run/module.ts";
+import type { CaptureCounts, Module } from "./run/module.ts";
 import { type OpenParts, openParts } from "./run/parts.ts";
 import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
-import { moduleOfProjection } from "./run/table.ts";
+import { moduleOfDerivedIndex } from "./run/table.ts";
 import { STAGES } from "./stages.ts";
 import { type Digester, fastDigester } from "./store/digester.ts";
 import { type Digesters, Digests } from "./store/digests.ts";
@@ -116,8 +123,8 @@ export interface Stats {
   /** Empty in crash mode. By member: the log time until its rate limits let a command start. */
   readonly rateLimitWaitMs?: ReadonlyMap<string, Millis>;
   readonly audit: AuditStats;
-  readonly projections: ProjectionStats;
-  readonly journals?: readonly JournalCounts[];
+  readonly derivedIndexes: DerivedIndexStats;
+  readonly captures?: readonly CaptureCounts[];
 }
 
 /** Opens the machine with the state in `store`. Throws a `LevelError` if the build lacks the level of the state. */
@@ -178,12 +185,13 @@ export class Machine {
       observer: this.observer,
     };
     const [runner, reader] = [new Runner({ ...options, watching: BUILT_IN_MODULES }), new Runner(options)];
-    const { projections } = parts;
-    projections.onChange = (change) => moduleOfProjection(commands, change.projection).onKeyChange!(runner, change);
-    projections.onJournalChange = (journal, change) =>
-      moduleOfProjection(commands, journal).journals!.onChange(runner, journal, change);
-    projections.onJournalOverflow = (journal, change) =>
-      moduleOfProjection(commands, journal).journals!.onOverflow(runner, journal, change);
+    const { derivedIndexes } = parts;
+    derivedIndexes.onChange = (change) =>
+      moduleOfDerivedIndex(commands, change.derivedIndex).onKeyChange!(runner, change);
+    derivedIndexes.onCaptureChange = (capture, change) =>
+      moduleOfDerivedIndex(commands, capture).captures!.onChange(runner, capture, change);
+    derivedIndexes.onCaptureOverflow = (capture, change) =>
+      moduleOfDerivedIndex(commands, capture).captures!.onOverflow(runner, capture, change);
     return { index: this.#store.index, parts, runner, reader };
   }
 
@@ -257,11 +265,11 @@ export class Machine {
 
   /** Log time at which deadlines, garbage, keys over the limit, another digester or the first users need a commit. If that time has come: the next millisecond. */
   get nextDeadline(): Millis | undefined {
-    const { garbage, meta, projections, suspensions } = this.#parts;
+    const { garbage, meta, derivedIndexes, suspensions } = this.#parts;
     if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
     if (isEvicting(meta) || this.#isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
     const garbageAt = suspensions.has(SUBJECTS.garbage) ? Number.POSITIVE_INFINITY : garbage.dueAt;
-    const next = Math.min(nextDeadline(this.#runner), garbageAt, projections.dueAt);
+    const next = Math.min(nextDeadline(this.#runner), garbageAt, derivedIndexes.dueAt);
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
   }
 
@@ -289,10 +297,10 @@ export class Machine {
       refusedCommands: guard.isOn ? guard.refused : undefined,
       rateLimitWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
       audit: auditStats(this.#reader),
-      projections: this.#parts.projections.stats,
-      journals: [...meta.projections.values()]
-        .flatMap((all) => all.filter(isJournal))
-        .map((journal) => moduleOfProjection(this.commands, journal).journals!.countsOf(journal)),
+      derivedIndexes: this.#parts.derivedIndexes.stats,
+      captures: [...meta.derivedIndexes.values()]
+        .flatMap((all) => all.filter(isCapture))
+        .map((capture) => moduleOfDerivedIndex(this.commands, capture).captures!.countsOf(capture)),
     };
   }
 
@@ -369,7 +377,7 @@ export class Machine {
     const isRaised = level !== runner.level;
     if (isRaised) this.checkLevel(level);
     parts.log.seal(context.index, context.time);
-    parts.projections.seal();
+    parts.derivedIndexes.seal();
     parts.rateLimits.seal();
     // The End of this commit must prove the state against the thief of the removed key.
     const removesKey = parts.members.seal();
@@ -390,14 +398,14 @@ export class Machine {
 
   *#runWork({ chainDigest }: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, Reply[][]> {
     const runner = this.#runner;
-    const { budget, log, meta, projections } = this.#parts;
+    const { budget, log, meta, derivedIndexes } = this.#parts;
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
-    const [{ garbageNext }, projectedBefore] = [meta, projections.steps];
+    const [{ garbageNext }, indexStepsBefore] = [meta, derivedIndexes.steps];
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
     const backgroundCount = Math.min(commandCount, BACKGROUND_COMMANDS_MAX);
     const count = deadlinesPerCommit + deadlinesPerCommand * backgroundCount;
-    const deadlines = (runsCommands: boolean, projectionSteps = projections.stepsPerCommit) =>
-      runDueDeadlines(runner, { count, projectionSteps, runsCommands });
+    const deadlines = (runsCommands: boolean, indexSteps = derivedIndexes.stepsPerCommit) =>
+      runDueDeadlines(runner, { count, indexSteps, runsCommands });
 
     const areTimersLast = meta.timersLast !== 0;
     yield* deadlines(!areTimersLast);
@@ -418,10 +426,10 @@ export class Machine {
       meta.timersLast = hadBudget && budget.isSpent ? 1 : 0;
     } else if (isSpentByTimers && replies.some((answers) => answers.includes(POSTPONED))) meta.timersLast = 1;
 
-    const projected = projections.steps - projectedBefore;
-    const projectionSteps = projections.stepsPerCommit + projected;
-    if (projected > 0) yield* deadlines(false, projected);
-    if (meta.projections.size > 0) yield* continueProjections(runner, projectionSteps);
+    const indexWork = derivedIndexes.steps - indexStepsBefore;
+    const indexSteps = derivedIndexes.stepsPerCommit + indexWork;
+    if (indexWork > 0) yield* deadlines(false, indexWork);
+    if (meta.derivedIndexes.size > 0) yield* continueDerivedIndexes(runner, indexSteps);
     for (const module of this.#modules) {
       if (module.endCommit === undefined || !runner.modulesInUse.has(module.name)) continue;
       runHook(runner, module, "endCommit");
@@ -430,16 +438,16 @@ export class Machine {
     if (runner.reads.size > 0) yield* countUses(runner);
     // As many keys as the commit changed, so that the removal keeps up with any load.
     if (meta.dataBytesMax > 0)
-      yield* evict(runner, `${chainDigest}/eviction`, deadlinesPerCommit + log.savepoint, projectionSteps);
-    if (projections.noteCount > 0) yield* deliverNotes(runner);
+      yield* evict(runner, `${chainDigest}/eviction`, deadlinesPerCommit + log.savepoint, indexSteps);
+    if (derivedIndexes.changeRecordCount > 0) yield* deliverChangeRecords(runner);
     // One command can remove many large values. Each of them is one entry of the garbage list.
     yield* reclaim(runner, reclaimPerCommit + reclaimPerCommand * backgroundCount + meta.garbageNext - garbageNext);
     return replies;
   }
 
   /**
-   * Runs a read with the permissions of `user`, who is named as in a command of the log. It changes nothing, so an exception becomes its error reply. Only
-   * a store that cannot be read throws.
+   * Runs a read with the permissions of `user`, who is named as in a command of the log. It changes nothing, so an exception
+   * becomes its error reply. Only a store that cannot be read throws.
    *
    * `wall` is the log time that a commit would have now. If a deadline has passed by `wall` but not by log time, the result is that
    * deadline: repeat the query once log time has passed it. `aheadMs` is as in `CommandGroup`.

@@ -566,7 +566,7 @@ class OpenReplica implements OpenedReplica {
       isOpening: this.#instance === undefined,
       isOpenBesideUsers: this.stats()?.isOpenBesideUsers === true,
       suspendedWork: this.stats()?.suspended ?? 0,
-      stoppedFeeds: this.stats()?.journals?.filter(({ isStopped }) => isStopped).length ?? 0,
+      stoppedFeeds: this.stats()?.captures?.filter(({ isStopped }) => isStopped).length ?? 0,
       since: this.#statusHistory?.durations() ?? {},
       logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
       eventLoopLagMs: { p99: p99Ms, max: maxMs },

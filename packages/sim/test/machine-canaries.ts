@@ -167,7 +167,7 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     exercises: [feeds],
     report: /the copy of the feed shows half a transaction/,
     prepare: redefine("TXN", ({ run }) => (context, args) => {
-      context.projections.undoNotes = () => undefined;
+      context.derivedIndexes.undoChangeRecords = () => undefined;
       return run(context, args);
     }),
   }),
@@ -177,7 +177,7 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     exercises: [feeds],
     report: /the copy of the feed answers MGET/,
     prepare: redefine("SETRANGE", ({ run }) => (context, args) => {
-      context.projections.schedule = () => undefined;
+      context.derivedIndexes.schedule = () => undefined;
       return run(context, args);
     }),
   }),

@@ -130,7 +130,7 @@ class CommitBudget {
   }
 }
 
-/** The work of the passive journals of one unit. */
+/** The work of the passive captures of one unit. */
 interface Passive {
   steps: number;
   /** The part that the limits of the unit have not counted. */
@@ -196,7 +196,7 @@ export class Budget implements Meter {
   onLong: (() => void) | undefined;
   /** The steps of all units that this process has ended. Only a difference is the same on all replicas. */
   stepsUsed = 0;
-  /** The part of `stepsUsed` that passive journals have used. */
+  /** The part of `stepsUsed` that passive captures have used. */
   passiveSteps = 0;
   /** The same for the bytes by which records have grown, also if that was undone. Only complete while `countsGrowth`. */
   grownBytes = 0;
@@ -208,7 +208,7 @@ export class Budget implements Meter {
   readonly #idle: UnitBudget;
   /** Of the running unit. */
   #unit: UnitBudget;
-  /** `#unit`, or that of a passive journal inside it. */
+  /** `#unit`, or that of a passive capture inside it. */
   #meter: UnitBudget;
 
   constructor(config: MachineConfig) {
@@ -244,7 +244,7 @@ export class Budget implements Meter {
     return this.#unit.budgetClass !== "background";
   }
 
-  /** Steps that the running unit has used, without its passive journals. */
+  /** Steps that the running unit has used, without its passive captures. */
   get ownSteps(): number {
     const { passive, steps, stepsGranted } = this.#unit;
     return stepsGranted - steps - (passive === undefined ? 0 : passive.steps - passive.extraSteps);
@@ -364,13 +364,13 @@ export class Budget implements Meter {
     }
   }
 
-  /** What the passive journal of this rank has used in the running unit. */
-  usedByJournal(rank: number): Cost {
+  /** What the passive capture of this rank has used in the running unit. */
+  usedByCapture(rank: number): Cost {
     return this.#unit.passive?.byRank[rank] ?? NO_COST;
   }
 
   /**
-   * Runs a passive journal, which must not make the running unit fail. Returns undefined if it exceeds `most`; the caller then
+   * Runs a passive capture, which must not make the running unit fail. Returns undefined if it exceeds `most`; the caller then
    * undoes it. The commit budget and the payers count the work. If that budget is too small for it, the unit is postponed.
    * Without `most`, the work has a fixed size.
    */
@@ -391,7 +391,7 @@ export class Budget implements Meter {
     } finally {
       this.#meter = outer;
       const [usedSteps, usedBytes] = [steps - Math.max(0, meter.steps), bytes - Math.max(0, meter.bytes)];
-      const before = this.usedByJournal(rank);
+      const before = this.usedByCapture(rank);
       passive.byRank[rank] = { steps: before.steps + usedSteps, bytes: before.bytes + usedBytes };
       passive.steps += usedSteps;
       if (isWhole) {

@@ -30,20 +30,20 @@ const FIELDS = [
   ...DATABASE_FIELDS,
 ] as const;
 
-/** See keys/projections.ts. */
-export interface Projection {
+/** See keys/derived-indexes.ts. */
+export interface DerivedIndex {
   /** Unique in the cluster. */
   readonly id: number;
   readonly module: string;
   readonly name: ByteString;
-  /** It covers the keys of this type that begin with one of the prefixes. `all` makes it a journal. */
+  /** It covers the keys of this type that begin with one of the prefixes. `all` makes it a change capture. */
   readonly type: KeyType | "all";
   readonly prefixes: readonly ByteString[];
   /** The log time from which it has scheduled work; 0: none. */
   readonly dueAt: Millis;
-  /** What the module keeps about a journal. */
+  /** What the module keeps about a change capture. */
   readonly state?: ByteString;
-  /** Of a passive journal: the stream that gets its notes, and the size of the entries that do not count as data. */
+  /** The output of a passive capture: the stream that gets its change records, and the size of the entries that do not count as data. */
   readonly output?: { readonly key: ByteString; readonly bytes: number } | undefined;
 }
 
@@ -86,7 +86,7 @@ export interface Meta extends Database {
   /** The members whose commands are postponed. */
   postponedAuthors: readonly number[];
   /** By keyspace. They have records of their own, and are here for savepoints. */
-  projections: ReadonlyMap<number, readonly Projection[]>;
+  derivedIndexes: ReadonlyMap<number, readonly DerivedIndex[]>;
 }
 
 function newMeta(): Meta {
@@ -113,7 +113,7 @@ function newMeta(): Meta {
     suspendedCount: 0,
     lastSuspension: 0,
     postponedAuthors: [],
-    projections: new Map(),
+    derivedIndexes: new Map(),
   };
 }
 
@@ -147,7 +147,7 @@ export function copyMeta(meta: Meta): Meta {
     suspendedCount: meta.suspendedCount,
     lastSuspension: meta.lastSuspension,
     postponedAuthors: meta.postponedAuthors,
-    projections: meta.projections,
+    derivedIndexes: meta.derivedIndexes,
   };
 }
 

@@ -28,7 +28,7 @@ export interface RecordParts {
   readonly budget: Budget;
   readonly config: MachineConfig;
   readonly deadlines: Deadlines;
-  readonly garbage: { add(note: { readonly kind: "prefix"; readonly prefix: ByteString }): void };
+  readonly garbage: { add(item: { readonly kind: "prefix"; readonly prefix: ByteString }): void };
   readonly meta: Meta;
   readonly usage: UsageTable;
 }
@@ -100,7 +100,10 @@ export class Records implements StoreReader {
     return this.#range(range).map(([key, record]) => [key, unpackPayer(new Unpacker(record)).owner]);
   }
 
-  /** Writes a record. `owner` and `tenant` are for a kind with owners. A command fails if it adds to the records of a user that has too many bytes. */
+  /**
+   * Writes a record. `owner` and `tenant` are for a kind with owners. A command fails if it adds to the records of a user that has
+   * too many bytes.
+   */
   put(key: ByteString, value: ByteString, owner: OwnerId = NO_USER, tenant: number = this.#tenant): void {
     const { batch, budget, config, usage } = this.#parts;
     const { hasOwners = false, name } = this.#kind;
@@ -138,8 +141,9 @@ export class Records implements StoreReader {
   }
 
   /**
-   * Adds a deadline. `kind` is the name of a kind of this module, and `at` is log time. `owner` is the id of a user, whose timer queue gets the deadline;
-   * without it, the deadline belongs to the cluster or the tenant. To move a deadline, clear it with the same four values.
+   * Adds a deadline. `kind` is the name of a kind of this module, and `at` is log time. `owner` is the id of a user, whose timer
+   * queue gets the deadline; without it, the deadline belongs to the cluster or the tenant. To move a deadline, clear it with the
+   * same four values.
    */
   setDeadline(kind: string, id: ByteString, at: Millis, owner: number = NO_USER): void {
     this.#parts.deadlines.add(this.#deadline(kind, id, at, owner));

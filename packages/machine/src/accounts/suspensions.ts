@@ -29,7 +29,7 @@ export const SUBJECTS = {
   eviction: "e",
   garbage: "g",
   module: (name: string): ByteString => `m${name}`,
-  projection: (id: number): ByteString => `p${id}`,
+  derivedIndex: (id: number): ByteString => `p${id}`,
 } as const;
 
 const BY_NUMBER = "zn";

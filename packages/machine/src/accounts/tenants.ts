@@ -4,7 +4,7 @@
 //   y n name            database of a tenant
 //   y d database        name and quotas
 //   y w database        bucket of its steps
-//   y j database        the same for its journals
+//   y j database        the same for its change captures
 
 import type { Millis } from "@quorate/core";
 import { accessErrors } from "../base/access-errors.ts";
@@ -41,8 +41,8 @@ const CREATED = "yc";
 const NAMES = "yn";
 const tenantKey = (database: number): ByteString => `yd${u48(database)}`;
 const stepsKey = (database: number): ByteString => `yw${u48(database)}`;
-/** Journals have as many steps again, so that they cannot use up those of its commands. */
-const journalStepsKey = (database: number): ByteString => `yj${u48(database)}`;
+/** Change captures have as many steps again, so that they cannot use up those of its commands. */
+const captureStepsKey = (database: number): ByteString => `yj${u48(database)}`;
 
 /** To look a tenant up costs no steps, so a command has the same budget for every user. */
 export class Tenants {
@@ -137,28 +137,28 @@ export class Tenants {
     return steps === 0 ? 0 : hasTokensAt(this.#fullAt(database, isQuery));
   }
 
-  /** The same for the journals of the current database. */
-  get journalsReadyAt(): Millis {
+  /** The same for the change captures of the current database. */
+  get capturesReadyAt(): Millis {
     const { database } = this.#meta;
     if ((this.at(database)?.steps ?? 0) === 0) return 0;
-    return hasTokensAt(numberIn(this.#batch.peek(journalStepsKey(database))));
+    return hasTokensAt(numberIn(this.#batch.peek(captureStepsKey(database))));
   }
 
-  /** Counts the steps of a command afterwards, also if it was undone. `ofJournals` is a part of `used`. */
-  spend({ database, steps }: Tenant, used: number, time: Millis, isQuery: boolean, ofJournals = 0): void {
+  /** Counts the steps of a command afterwards, also if it was undone. `ofCaptures` is a part of `used`. */
+  spend({ database, steps }: Tenant, used: number, time: Millis, isQuery: boolean, ofCaptures = 0): void {
     if (steps === 0) return;
-    const fullAt = afterTaking(this.#fullAt(database, isQuery), time, used - ofJournals, steps);
+    const fullAt = afterTaking(this.#fullAt(database, isQuery), time, used - ofCaptures, steps);
     if (isQuery) this.#readsFullAt.set(database, fullAt);
     else this.#batch.set(stepsKey(database), varint(fullAt));
-    if (ofJournals === 0) return;
-    const key = journalStepsKey(database);
-    this.#batch.set(key, varint(afterTaking(numberIn(this.#batch.peek(key)), time, ofJournals, steps)));
+    if (ofCaptures === 0) return;
+    const key = captureStepsKey(database);
+    this.#batch.set(key, varint(afterTaking(numberIn(this.#batch.peek(key)), time, ofCaptures, steps)));
   }
 
   /** A new quota of steps must not inherit the debt of a lower one. */
   forgive({ database }: Tenant): void {
     this.#batch.delete(stepsKey(database));
-    this.#batch.delete(journalStepsKey(database));
+    this.#batch.delete(captureStepsKey(database));
     this.#readsFullAt.delete(database);
   }
 

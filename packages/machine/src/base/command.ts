@@ -119,8 +119,8 @@ export interface CommandFacts {
   onlyRemoves?(args: Arguments): boolean;
   /** For commands with the flag `grows`: whether they run at `maxmemory` with these arguments. */
   ignoresMemoryLimit?(args: Arguments): boolean;
-  /** For commands without the flag `grows`: a journal can take notes of whole values for it. */
-  readonly growsJournals?: boolean;
+  /** For commands without the flag `grows`: a change capture can record whole values for it. */
+  readonly growsCaptures?: boolean;
   /** The commands of its script are checked when they run, so the command itself may run although the state is full. */
   readonly runsScript?: boolean;
   /** For a write that bounds its own work: its limit of steps instead of the cluster's, unless it runs inside another command. */

@@ -17,7 +17,7 @@
 //   a s member cluster             seat of a member that has replaced one of its name
 //   b                              the feature level, and the levels of members and observers (levels.ts)
 //   c                              the committee, learners and invitations (members.ts)
-//   d ...                          records that modules derive from keys (projections.ts)
+//   d ...                          records that modules derive from keys (derived-indexes.ts)
 //   u tenant kind key              record of a module (accounts/records.ts)
 //   o tenant kind key              the same, with an owner
 //   q ...                          number and size of these records, by owner (accounts/usage.ts)

@@ -1,13 +1,13 @@
 // Selects the database that `Keyspace` and the records of tenants use.
 
 import type { Budget } from "../accounts/budget.ts";
-import type { Meta, Projection } from "../accounts/meta.ts";
+import type { DerivedIndex, Meta } from "../accounts/meta.ts";
 import { BYTES_TOLERANCE, type Tenants } from "../accounts/tenants.ts";
 import { type Database, databaseFields, isTenant, newDatabase } from "../base/database-names.ts";
 import type { ChangeLog } from "./change-log.ts";
+import type { DerivedIndexes } from "./derived-indexes.ts";
 import type { Headers } from "./headers.ts";
 import type { Keyspace } from "./keyspace.ts";
-import type { Projections } from "./projections.ts";
 
 interface DatabasesParts {
   readonly budget: Budget;
@@ -15,13 +15,13 @@ interface DatabasesParts {
   readonly keys: Keyspace;
   readonly log: ChangeLog;
   readonly meta: Meta;
-  readonly projections: Projections;
+  readonly derivedIndexes: DerivedIndexes;
   readonly tenants: Tenants;
 }
 
-export type LocatedProjection = Projection & { readonly database: number };
+export type LocatedDerivedIndex = DerivedIndex & { readonly database: number };
 
-const PROJECTIONS_PER_STEP = 16;
+const INDEXES_PER_STEP = 16;
 
 /** Size of the keys and values of all databases. */
 export function dataBytes(meta: Meta): number {
@@ -36,7 +36,7 @@ export class Databases {
   readonly #keys: Keyspace;
   readonly #log: ChangeLog;
   readonly #meta: Meta;
-  readonly #projections: Projections;
+  readonly #derivedIndexes: DerivedIndexes;
   readonly #tenants: Tenants;
 
   constructor(parts: DatabasesParts) {
@@ -45,7 +45,7 @@ export class Databases {
     this.#keys = parts.keys;
     this.#log = parts.log;
     this.#meta = parts.meta;
-    this.#projections = parts.projections;
+    this.#derivedIndexes = parts.derivedIndexes;
     this.#tenants = parts.tenants;
   }
 
@@ -56,7 +56,7 @@ export class Databases {
 
   /**
    * The bytes that the selected database may still take, with the tolerance above `maxmemory` and above the quota of its tenant. It
-   * limits data that grows after the checks of a command, such as the notes of a journal.
+   * limits data that grows after the checks of a command, such as change records.
    */
   get spareBytes(): number {
     const meta = this.#meta;
@@ -92,11 +92,11 @@ export class Databases {
     this.#keys.flush();
   }
 
-  /** Returns the projections of all databases that pass the test, oldest first. */
-  projectionsWhere(test: (projection: Projection) => boolean): LocatedProjection[] {
-    return [...this.#meta.projections]
+  /** Returns the derived indexes of all databases that pass the test, oldest first. */
+  derivedIndexesWhere(test: (derivedIndex: DerivedIndex) => boolean): LocatedDerivedIndex[] {
+    return [...this.#meta.derivedIndexes]
       .flatMap(([keyspace, all]) => {
-        this.#budget.step(Math.floor(all.length / PROJECTIONS_PER_STEP));
+        this.#budget.step(Math.floor(all.length / INDEXES_PER_STEP));
         return all.filter(test).map((each) => ({ ...each, database: this.withKeyspace(keyspace)! }));
       })
       .sort((one, other) => one.id - other.id);
@@ -128,22 +128,22 @@ export class Databases {
     this.select(one);
     this.#removeOutputs();
     const first = { ...databaseFields(this.#meta), swapRevision: revision };
-    const ofOne = this.#projections.detachJournals();
+    const ofOne = this.#derivedIndexes.detachCaptures();
     this.select(other);
     this.#removeOutputs();
-    const ofOther = this.#projections.detachJournals();
+    const ofOther = this.#derivedIndexes.detachCaptures();
     const second = { ...databaseFields(this.#meta), swapRevision: revision };
     this.#replace(first);
     this.select(one);
     this.#replace(second);
-    this.#projections.attachJournals(ofOne);
-    this.visit(other, () => this.#projections.attachJournals(ofOther));
+    this.#derivedIndexes.attachCaptures(ofOne);
+    this.visit(other, () => this.#derivedIndexes.attachCaptures(ofOther));
     this.select(current);
   }
 
-  /** Without its journal, an output would count as data. */
+  /** Without its change capture, an output would count as data. */
   #removeOutputs(): void {
-    for (const { output } of this.#projections.all)
+    for (const { output } of this.#derivedIndexes.all)
       if (output !== undefined && output.bytes > 0)
         this.#budget.runPassive(0, undefined, () => this.#keys.remove(output.key, "del"));
   }

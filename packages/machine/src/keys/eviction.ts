@@ -11,10 +11,10 @@ import type { ByteString } from "../base/byte-string.ts";
 import { u48 } from "../base/packing.ts";
 import type { Random } from "../base/random.ts";
 import { type Databases, dataBytes } from "./databases.ts";
+import type { DerivedIndexes } from "./derived-indexes.ts";
 import type { KeyEntry } from "./headers.ts";
 import { EVICTION_POLICIES, type KeyReads, recentUses } from "./key-uses.ts";
 import { type Keyspace, LEASES } from "./keyspace.ts";
-import type { Projections } from "./projections.ts";
 
 type Policy = (typeof EVICTION_POLICIES)[number];
 
@@ -24,7 +24,7 @@ interface EvictionParts {
   readonly databases: Databases;
   readonly keys: Keyspace;
   readonly meta: Meta;
-  readonly projections: Projections;
+  readonly derivedIndexes: DerivedIndexes;
   readonly tenants: Tenants;
 }
 
@@ -47,7 +47,7 @@ export function isEvicting(meta: Meta): boolean {
   return meta.dataBytesMax > 0 && meta.isFull === 0 && exceedsLimit(meta);
 }
 
-/** The eviction of one commit. It removes up to `limit` keys. `projectionSteps` limit the work for their projections. */
+/** The eviction of one commit. It removes up to `limit` keys. `indexSteps` limit the work for their derived indexes. */
 export class Eviction {
   readonly #parts: EvictionParts;
   readonly #random: Random;
@@ -55,11 +55,11 @@ export class Eviction {
   #left: number;
   #failures = 0;
 
-  constructor(parts: EvictionParts, random: Random, limit: number, projectionSteps: number) {
+  constructor(parts: EvictionParts, random: Random, limit: number, indexSteps: number) {
     this.#parts = parts;
     this.#random = random;
     this.#left = limit;
-    this.#stepsEnd = parts.projections.steps + projectionSteps;
+    this.#stepsEnd = parts.derivedIndexes.steps + indexSteps;
   }
 
   get #policy(): Policy {
@@ -83,11 +83,11 @@ export class Eviction {
     this.#failures = sample.length === 0 ? this.#failures + 1 : 0;
     for (const [key] of sample.slice(0, Math.ceil(sample.length * REMOVED_SHARE))) {
       if (!exceedsLimit(meta)) break;
-      parts.projections.transaction++;
+      parts.derivedIndexes.transaction++;
       parts.keys.remove(key, "evicted");
       meta.evictedCount++;
       this.#left--;
-      if (parts.projections.steps < this.#stepsEnd) continue;
+      if (parts.derivedIndexes.steps < this.#stepsEnd) continue;
       this.#left = 0;
       break;
     }
@@ -114,7 +114,7 @@ function chooseDatabase(meta: Meta, random: Random): number {
  * Neighbours in the order of hashes are a random sample. If many keys must go, several places are sampled together: one place
  * alone can contain only keys that should stay.
  */
-function sampleKeys({ keys, meta, projections }: EvictionParts, random: Random): readonly Candidate[] {
+function sampleKeys({ keys, meta, derivedIndexes }: EvictionParts, random: Random): readonly Candidate[] {
   const excessKeys = (excessBytes(meta) * keys.count) / Math.max(1, meta.dataBytes);
   const places = Math.min(PLACES_MAX, Math.ceil(excessKeys / (SAMPLE * REMOVED_SHARE)));
   const sample = new ByteMap<KeyEntry>();
@@ -124,7 +124,7 @@ function sampleKeys({ keys, meta, projections }: EvictionParts, random: Random):
     for (const [key, entry] of [...after, ...fromStart]) sample.set(key, entry);
   }
   // The entries of an output are no data, so their removal would make no room.
-  return [...sample].filter(([key]) => !projections.all.some(({ output }) => output?.key === key));
+  return [...sample].filter(([key]) => !derivedIndexes.all.some(({ output }) => output?.key === key));
 }
 
 /** The keys that may be removed, the best first. */

@@ -13,7 +13,7 @@ import { isFullPage } from "../store/store.ts";
 import { nodeKey } from "./counted-index.ts";
 import { unpackInner } from "./tree-node.ts";
 
-interface PrefixNote {
+interface PrefixItem {
   /** All records with the prefix; or all headers with the prefix, and what they own. */
   readonly kind: "prefix" | "keyspace";
   readonly prefix: ByteString;
@@ -24,14 +24,14 @@ interface PrefixNote {
 }
 
 /** A subtree of a counted index, or a large value. */
-interface SubtreeNote {
+interface SubtreeItem {
   readonly kind: "subtree";
   readonly prefix: ByteString;
   readonly node: number;
   readonly height: number;
 }
 
-type Note = PrefixNote | SubtreeNote;
+type Item = PrefixItem | SubtreeItem;
 
 /** What the current commit may still delete. */
 export interface Credit {
@@ -63,8 +63,8 @@ export class Garbage {
     this.#dropHeader = dropHeader;
   }
 
-  add(note: Note): void {
-    this.#batch.put(garbageKey(this.#meta.garbageNext++), packNote(note));
+  add(item: Item): void {
+    this.#batch.put(garbageKey(this.#meta.garbageNext++), packItem(item));
   }
 
   get empty(): boolean {
@@ -98,9 +98,9 @@ export class Garbage {
     const key = garbageKey(this.#meta.garbageFirst);
     const record = this.#batch.get(key);
     invariant(record !== undefined, "the garbage list has a hole");
-    const note = unpackNote(record);
-    const rest = note.kind === "subtree" ? this.#unfold(note, left) : this.#deletePage(note, left);
-    if (rest !== undefined) this.#batch.put(key, packNote(rest));
+    const item = unpackItem(record);
+    const rest = item.kind === "subtree" ? this.#unfold(item, left) : this.#deletePage(item, left);
+    if (rest !== undefined) this.#batch.put(key, packItem(rest));
     else {
       this.#batch.delete(key);
       this.#meta.garbageFirst++;
@@ -114,8 +114,8 @@ export class Garbage {
   }
 
   /** Returns the entry for the remaining records, if there may be some. */
-  #deletePage(note: PrefixNote, left: Credit): Note | undefined {
-    const { kind, prefix, from = prefix, tenant = 0 } = note;
+  #deletePage(item: PrefixItem, left: Credit): Item | undefined {
+    const { kind, prefix, from = prefix, tenant = 0 } = item;
     const range = { from, to: endOf(prefix), limit: Math.min(PAGE, left.records), bytesMax: PAGE_BYTES };
     const page = this.#batch.range(range);
     for (const [key, record] of page) {
@@ -125,14 +125,14 @@ export class Garbage {
       left.bytes -= record.length;
     }
     left.records -= page.length;
-    return isFullPage(page, range) ? { ...note, from: `${page.at(-1)![0]}\0` } : undefined;
+    return isFullPage(page, range) ? { ...item, from: `${page.at(-1)![0]}\0` } : undefined;
   }
 
   /**
    * Deletes one node and adds its children to the list. The node may be missing, because its whole generation may have
    * been deleted before.
    */
-  #unfold({ prefix, node, height }: SubtreeNote, left: Credit): undefined {
+  #unfold({ prefix, node, height }: SubtreeItem, left: Credit): undefined {
     const key = nodeKey(prefix, node);
     const record = this.#batch.get(key);
     if (record === undefined) return;
@@ -150,12 +150,12 @@ export class Garbage {
   }
 }
 
-function packNote(note: Note): ByteString {
-  if (note.kind === "subtree") return `s${sized(note.prefix)}${varint(note.node)}${varint(note.height)}`;
-  return (note.kind === "prefix" ? "p" : "k") + sized(note.prefix) + varint(note.tenant ?? 0) + (note.from ?? "");
+function packItem(item: Item): ByteString {
+  if (item.kind === "subtree") return `s${sized(item.prefix)}${varint(item.node)}${varint(item.height)}`;
+  return (item.kind === "prefix" ? "p" : "k") + sized(item.prefix) + varint(item.tenant ?? 0) + (item.from ?? "");
 }
 
-function unpackNote(record: ByteString): Note {
+function unpackItem(record: ByteString): Item {
   const unpacker = new Unpacker(record, 1);
   const prefix = unpacker.sized();
   const tag = record[0];

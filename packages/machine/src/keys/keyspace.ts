@@ -1,5 +1,5 @@
 // The keys: type, expiry, revision of the last change, and content. Every change of a key goes through this module,
-// which updates its revision, the change log, the deadlines, the key count and the projections.
+// which updates its revision, the change log, the deadlines, the key count and the derived indexes.
 //
 // A key has a header record. The header of a string contains its value, unless that is large. The header of a collection
 // contains its generation and the roots of its trees. Tree nodes and large values are stored under a generation, so
@@ -41,6 +41,7 @@ import {
   nodeKey,
   type TreeState,
 } from "./counted-index.ts";
+import { type DerivedIndexes, isCapture } from "./derived-indexes.ts";
 import { FieldExpiries } from "./field-expiries.ts";
 import type { Garbage } from "./garbage.ts";
 import {
@@ -53,7 +54,6 @@ import {
   unpackHeader,
 } from "./headers.ts";
 import { afterUses, useOrder } from "./key-uses.ts";
-import { isJournal, type Projections } from "./projections.ts";
 
 /** The types of leases.ts. */
 export const LEASES: ReadonlySet<KeyType> = new Set(["lock", "election", "semaphore"]);
@@ -86,7 +86,7 @@ interface KeyspaceParts {
   readonly log: ChangeLog;
   readonly deadlines: Deadlines;
   readonly garbage: Garbage;
-  readonly projections: Projections;
+  readonly derivedIndexes: DerivedIndexes;
 }
 
 /** A longer value is a record of its own. */
@@ -125,7 +125,7 @@ export class Keyspace {
   readonly #log: ChangeLog;
   readonly #deadlines: Deadlines;
   readonly #garbage: Garbage;
-  readonly #projections: Projections;
+  readonly #derivedIndexes: DerivedIndexes;
   /** The nodes of all collections. */
   readonly #nodes: NodeStore = {
     get: (key) => this.#batch.get(key),
@@ -136,16 +136,18 @@ export class Keyspace {
     sort: () => this.#budget.step(SORT_STEPS),
     drop: (prefix, node, height) => this.#garbage.add({ kind: "subtree", prefix, node, height }),
     isLimited: () => {
-      const { database, dataBytesMax, keyspace, projections } = this.#meta;
-      // The output of a journal has a limit of its own.
-      return isTenant(database) || dataBytesMax > 0 || projections.get(keyspace)?.some(({ output }) => output) === true;
+      const { database, dataBytesMax, keyspace, derivedIndexes } = this.#meta;
+      // The output of a change capture has a limit of its own.
+      return (
+        isTenant(database) || dataBytesMax > 0 || derivedIndexes.get(keyspace)?.some(({ output }) => output) === true
+      );
     },
   };
   /** The wall clock of a query; undefined while commits are applied. */
   wall: Millis | undefined;
 
-  constructor({ batch, budget, headers, meta, log, deadlines, garbage, projections }: KeyspaceParts) {
-    this.#projections = projections;
+  constructor({ batch, budget, headers, meta, log, deadlines, garbage, derivedIndexes }: KeyspaceParts) {
+    this.#derivedIndexes = derivedIndexes;
     this.#batch = batch;
     this.#budget = budget;
     this.#headers = headers;
@@ -237,7 +239,7 @@ export class Keyspace {
   /** The hash with a tree for the expiries of its fields. The hash keeps that tree, so that no number of a node is used twice. */
   withExpiries(hash: Collection): Collection & { readonly expiries: FieldExpiries } {
     const expiries =
-      hash.expiries ?? new FieldExpiries(this.#noting(secondIndex(this.#nodes, hash.generation, undefined)));
+      hash.expiries ?? new FieldExpiries(this.#capturing(secondIndex(this.#nodes, hash.generation, undefined)));
     return { ...hash, expiries };
   }
 
@@ -281,7 +283,7 @@ export class Keyspace {
     const use = isUse ? afterUses(before?.use, this.#meta.time, 1) : before?.use;
     const entry = { type, revision, expireAt, body, trees, use };
     this.#headers.set(key, entry);
-    this.#project(key, before, entry, event, keepsContent, edited);
+    this.#report(key, before, entry, event, keepsContent, edited);
     return revision;
   }
 
@@ -331,7 +333,7 @@ export class Keyspace {
     this.#headers.set(key, undefined);
     this.#batch.put(tombstoneKey(this.#nameOf(key)), u48(revision));
     this.#count(before.type, -1);
-    this.#project(key, before, undefined, event);
+    this.#report(key, before, undefined, event);
     return revision;
   }
 
@@ -348,7 +350,7 @@ export class Keyspace {
     this.#headers.set(key, undefined);
     this.#batch.put(tombstoneKey(this.#nameOf(key)), u48(revision));
     this.#count(entry.type, -1);
-    this.#project(key, entry, undefined, event);
+    this.#report(key, entry, undefined, event);
     return entry;
   }
 
@@ -367,8 +369,9 @@ export class Keyspace {
   flush(): void {
     // Clients of the change log know this event as the end of all keys.
     const event = this.#meta.database === 0 || isTenant(this.#meta.database) ? "flushall" : "flushdb";
-    for (const projection of this.#projections.all) if (!isJournal(projection)) this.#projections.drop(projection);
-    const journals = this.#projections.detachJournals();
+    for (const derivedIndex of this.#derivedIndexes.all)
+      if (!isCapture(derivedIndex)) this.#derivedIndexes.drop(derivedIndex);
+    const captures = this.#derivedIndexes.detachCaptures();
     this.#garbage.add({
       kind: "keyspace",
       prefix: keyspacePrefix(this.#meta.keyspace),
@@ -380,10 +383,10 @@ export class Keyspace {
     this.#meta.leaseCount = 0;
     this.#meta.dataBytes = 0;
     this.#meta.flushRevision = this.#log.record(event, this.#nameOf(""), "removed");
-    this.#projections.attachJournals(journals);
+    this.#derivedIndexes.attachCaptures(captures);
   }
 
-  #project(
+  #report(
     key: ByteString,
     before: KeyEntry | undefined,
     entry: KeyEntry | undefined,
@@ -391,14 +394,14 @@ export class Keyspace {
     keepsContent = false,
     edited?: Collection,
   ): void {
-    if (this.#meta.projections.size === 0) return;
+    if (this.#meta.derivedIndexes.size === 0) return;
     const kind = keepsContent ? "expiry" : event === FIELDS_EXPIRED ? "fields" : "content";
-    this.#projections.report({ key, before, entry, kind, event, edited });
+    this.#derivedIndexes.report({ key, before, entry, kind, event, edited });
   }
 
-  /** Journals need the changed elements. */
-  #noting(tree: CountedIndex): CountedIndex {
-    if (this.#meta.projections.size > 0 && this.#projections.all.some(isJournal)) tree.edits = [];
+  /** Change captures need the changed elements. */
+  #capturing(tree: CountedIndex): CountedIndex {
+    if (this.#meta.derivedIndexes.size > 0 && this.#derivedIndexes.all.some(isCapture)) tree.edits = [];
     return tree;
   }
 
@@ -523,8 +526,8 @@ export class Keyspace {
     const index = new CountedIndex(nodes, `${prefix}a`, trees?.index, type === "hash" || type === "set");
     const scores = hasScores(type) ? secondIndex(nodes, generation, trees?.scores) : undefined;
     const expiries =
-      trees?.expiries && new FieldExpiries(this.#noting(secondIndex(nodes, generation, trees.expiries.tree)));
-    this.#noting(scores ?? index);
+      trees?.expiries && new FieldExpiries(this.#capturing(secondIndex(nodes, generation, trees.expiries.tree)));
+    this.#capturing(scores ?? index);
     return { type, generation, expireAt, index, scores, expiries };
   }
 

@@ -5,8 +5,8 @@ import { copyMeta, type Meta } from "../accounts/meta.ts";
 import type { Message } from "../base/command.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
 import type { ChangeLog } from "./change-log.ts";
+import type { DerivedIndexes } from "./derived-indexes.ts";
 import type { Headers } from "./headers.ts";
-import type { Projections } from "./projections.ts";
 
 /** A state up to which changes can be undone. */
 export interface Savepoint {
@@ -18,8 +18,8 @@ export interface Savepoint {
   readonly log: number;
   readonly meta: Meta;
   readonly renewals: number;
-  readonly projectionSteps: number;
-  readonly notes: number;
+  readonly indexSteps: number;
+  readonly changeRecords: number;
   readonly messages: number;
 }
 
@@ -30,7 +30,7 @@ interface SavepointsParts {
   readonly log: ChangeLog;
   readonly messages: Message[];
   readonly meta: Meta;
-  readonly projections: Projections;
+  readonly derivedIndexes: DerivedIndexes;
 }
 
 export class Savepoints {
@@ -40,7 +40,7 @@ export class Savepoints {
   readonly #log: ChangeLog;
   readonly #messages: Message[];
   readonly #meta: Meta;
-  readonly #projections: Projections;
+  readonly #derivedIndexes: DerivedIndexes;
 
   constructor(parts: SavepointsParts) {
     this.#batch = parts.batch;
@@ -49,7 +49,7 @@ export class Savepoints {
     this.#log = parts.log;
     this.#messages = parts.messages;
     this.#meta = parts.meta;
-    this.#projections = parts.projections;
+    this.#derivedIndexes = parts.derivedIndexes;
   }
 
   /** Makes all changes so far permanent and returns a savepoint. */
@@ -70,16 +70,16 @@ export class Savepoints {
       log: this.#log.savepoint,
       meta: copyMeta(this.#meta),
       renewals: this.#headers.renewals,
-      projectionSteps: this.#projections.steps,
-      notes: this.#projections.noteCount,
+      indexSteps: this.#derivedIndexes.steps,
+      changeRecords: this.#derivedIndexes.changeRecordCount,
       messages: this.#messages.length,
     };
   }
 
-  rollback({ batch, headers, log, meta, renewals, projectionSteps, notes, messages }: Savepoint): void {
+  rollback({ batch, headers, log, meta, renewals, indexSteps, changeRecords, messages }: Savepoint): void {
     if (this.#messages.length > messages) this.#messages.length = messages;
-    this.#projections.undoNotes(notes);
-    this.#projections.steps = projectionSteps;
+    this.#derivedIndexes.undoChangeRecords(changeRecords);
+    this.#derivedIndexes.steps = indexSteps;
     if (this.#batch.undo.length > batch) this.#deadlines.rollback();
     this.#batch.rollback(batch);
     const isRenewed = this.#headers.renewals !== renewals;

@@ -1,26 +1,26 @@
-// The background work after the commands of a commit: projections, the hooks of modules, eviction and garbage. Each step is a unit of work. Work
-// that fails would fail in each later commit, so it is suspended.
+// The background work after the commands of a commit: derived indexes, the hooks of modules, eviction and garbage. Each step is a
+// unit of work. Work that fails would fail in each later commit, so it is suspended.
 
-import type { Projection } from "../accounts/meta.ts";
+import type { DerivedIndex } from "../accounts/meta.ts";
 import { SUBJECTS } from "../accounts/suspensions.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { tenantOf } from "../base/database-names.ts";
 import { Random } from "../base/random.ts";
+import { isCapture, isDue } from "../keys/derived-indexes.ts";
 import { applyReads, Eviction } from "../keys/eviction.ts";
-import { isDue, isJournal } from "../keys/projections.ts";
 import type { BuiltInModule, KernelContext } from "./kernel-context.ts";
 import { runTurn } from "./scheduled-work.ts";
-import { JOURNAL } from "./stages/tenant.ts";
-import { moduleOfProjection } from "./table.ts";
+import { CAPTURE } from "./stages/tenant.ts";
+import { moduleOfDerivedIndex } from "./table.ts";
 import type { Task } from "./task.ts";
 
 type Steps = Generator<undefined, void>;
 
 /** To end a schedule, and to call a module. */
 const TURN_STEPS = 100;
-const NOTES_PER_STEP = 1024;
-/** The kind of the work that hands the notes of a commit to a journal. */
-const NOTES = "notes";
+const CHANGE_RECORDS_PER_STEP = 1024;
+/** The kind of the work that hands the change records of a commit to their module. */
+const CHANGE_RECORDS = "change-records";
 
 /** Returns false if the work is suspended, now or since an earlier commit. */
 function run(context: KernelContext, subject: ByteString, task: Task): boolean {
@@ -47,48 +47,57 @@ export function runHook(context: KernelContext, module: BuiltInModule, hook: Hoo
   run(context, SUBJECTS.module(module.name), hookTask(context, module, hook));
 }
 
-/** Runs the work that projections have scheduled. The projection that has waited longest comes first. The last turn can exceed `stepsMax`. */
-export function* continueProjections(context: KernelContext, stepsMax: number): Steps {
-  const { commands, projections, time } = context;
+/** Runs the work that derived indexes have scheduled. The index that has waited longest comes first. The last turn can exceed `stepsMax`. */
+export function* continueDerivedIndexes(context: KernelContext, stepsMax: number): Steps {
+  const { commands, derivedIndexes, time } = context;
   const due = context.databases
-    .projectionsWhere((each) => isDue(each, time))
+    .derivedIndexesWhere((each) => isDue(each, time))
     .sort((one, other) => one.dueAt - other.dueAt);
-  const end = projections.steps + stepsMax;
+  const end = derivedIndexes.steps + stepsMax;
   for (const { database, id, type } of due) {
-    const takeDue = (): Projection | undefined => context.databases.visit(database, () => projections.takeDue(id));
-    for (let projection = takeDue(); projection !== undefined; projection = takeDue()) {
-      const [taken, module, left] = [projection, moduleOfProjection(commands, projection), end - projections.steps];
-      run(context, SUBJECTS.projection(id), {
-        kind: type === "all" ? JOURNAL : "projection",
+    const takeDue = (): DerivedIndex | undefined => context.databases.visit(database, () => derivedIndexes.takeDue(id));
+    for (let derivedIndex = takeDue(); derivedIndex !== undefined; derivedIndex = takeDue()) {
+      const [taken, module, left] = [
+        derivedIndex,
+        moduleOfDerivedIndex(commands, derivedIndex),
+        end - derivedIndexes.steps,
+      ];
+      run(context, SUBJECTS.derivedIndex(id), {
+        kind: type === "all" ? CAPTURE : "derived-index",
         database,
         tenant: tenantOf(database),
         run() {
-          const work = (isJournal(taken) ? module.journals! : module).nextWork?.(context, taken);
+          const work = (isCapture(taken) ? module.captures! : module).nextWork?.(context, taken);
           const steps = work === undefined ? 0 : runTurn(context, taken, work, left);
-          projections.steps += TURN_STEPS + steps;
+          derivedIndexes.steps += TURN_STEPS + steps;
         },
       });
       yield;
-      if (projections.steps >= end) return;
+      if (derivedIndexes.steps >= end) return;
     }
   }
 }
 
-/** Hands the notes of the commit to their modules. A journal that was dropped or is suspended loses its notes. */
-export function* deliverNotes(context: KernelContext): Steps {
+/** Hands the change records of the commit to their modules. A capture that was dropped or is suspended loses them. */
+export function* deliverChangeRecords(context: KernelContext): Steps {
   const { commands } = context;
-  const notesById = context.projections.takeNotes();
-  for (const { database, id } of context.databases.projectionsWhere((each) => notesById.has(each.id))) {
-    const notes = notesById.get(id)!;
-    for (let from = 0; from < notes.length; from += NOTES_PER_STEP) {
-      const to = from + NOTES_PER_STEP;
-      // The commands that left the notes have paid for them.
-      run(context, SUBJECTS.projection(id), {
-        kind: NOTES,
+  const changeRecordsById = context.derivedIndexes.takeChangeRecords();
+  for (const { database, id } of context.databases.derivedIndexesWhere((each) => changeRecordsById.has(each.id))) {
+    const changeRecords = changeRecordsById.get(id)!;
+    for (let from = 0; from < changeRecords.length; from += CHANGE_RECORDS_PER_STEP) {
+      const to = from + CHANGE_RECORDS_PER_STEP;
+      // The commands that emitted the change records have paid for them.
+      run(context, SUBJECTS.derivedIndex(id), {
+        kind: CHANGE_RECORDS,
         database,
         run() {
-          const journal = context.projections.all.find((each) => each.id === id)!;
-          moduleOfProjection(commands, journal).journals!.onNotes(context, journal, notes.slice(from, to), notes[to]);
+          const capture = context.derivedIndexes.all.find((each) => each.id === id)!;
+          moduleOfDerivedIndex(commands, capture).captures!.onChangeRecords(
+            context,
+            capture,
+            changeRecords.slice(from, to),
+            changeRecords[to],
+          );
         },
       });
       yield;
@@ -106,9 +115,9 @@ export function* countUses(context: KernelContext): Steps {
   }
 }
 
-/** Removes up to `limit` keys, as long as the data exceeds `maxmemory`. `projectionSteps` limit the work for their projections. */
-export function* evict(context: KernelContext, seed: string, limit: number, projectionSteps: number): Steps {
-  const eviction = new Eviction(context, new Random(seed), limit, projectionSteps);
+/** Removes up to `limit` keys, as long as the data exceeds `maxmemory`. `indexSteps` limit the work for their derived indexes. */
+export function* evict(context: KernelContext, seed: string, limit: number, indexSteps: number): Steps {
+  const eviction = new Eviction(context, new Random(seed), limit, indexSteps);
   const task = { kind: "eviction", run: () => eviction.removeSome() };
   while (eviction.continues && run(context, SUBJECTS.eviction, task)) yield;
   eviction.end(context.suspensions.has(SUBJECTS.eviction));

@@ -15,8 +15,8 @@ import { billOneOf } from "./scheduled-work.ts";
 export interface Pass {
   /** The number of deadlines. The items of large deadlines have a limit of the same size. */
   readonly count: number;
-  /** The work that projections may do for them. */
-  readonly projectionSteps: number;
+  /** The work that derived indexes may do for them. */
+  readonly indexSteps: number;
   readonly runsCommands: boolean;
 }
 
@@ -65,7 +65,7 @@ export function nextDeadline(context: KernelContext): Millis {
 
 /** The next commit continues with the rest. Until then, expired keys and leases are already invisible; other deadlines are late. */
 export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<undefined, void> {
-  const { budget, config, deadlines, projections } = context;
+  const { budget, config, deadlines, derivedIndexes } = context;
   const queues = dueQueues(context);
   if (queues.length === 0) return;
   const steps = readTurns(context);
@@ -73,18 +73,18 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
   queues.sort(nextLast);
   const late: DueQueue[] = [];
   // The commit keeps the records of its deadlines in memory.
-  let [count, items, bytes, projected] = [0, 0, 0, 0];
+  let [count, items, bytes, indexWork] = [0, 0, 0, 0];
   const added = new Set<ByteString>();
   for (let queue = queues.pop(); queue !== undefined; queue = queues.pop()) {
     const key = nextKey(context, queue, added);
     if (key === undefined) continue;
-    const isAtLimit = count >= pass.count || bytes >= config.writtenBytesPerCommit || projected >= pass.projectionSteps;
+    const isAtLimit = count >= pass.count || bytes >= config.writtenBytesPerCommit || indexWork >= pass.indexSteps;
     if (isAtLimit || (queue.kind.runsCommands === true && (!pass.runsCommands || budget.isSpent))) late.push(queue);
     else if (readyAt(context, queue.timerQueue) > context.time) {
       // A timer queue that waits only for the shared rate limit keeps its claim to the next turn.
       if (context.rateLimits.readyAt(NO_MEMBER) > context.time) late.push(queue);
     } else {
-      const [{ recordBytes, stepsUsed }, projectionSteps] = [budget, projections.steps];
+      const [{ recordBytes, stepsUsed }, indexSteps] = [budget, derivedIndexes.steps];
       // After a large deadline has used the items, each of the others gets one, up to the same number again.
       const itemsMax = items < 2 * pass.count ? Math.max(1, pass.count - items) : 0;
       deadlines.added = added;
@@ -94,7 +94,7 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
       count++;
       items += progress?.items ?? 0;
       bytes += budget.recordBytes - recordBytes;
-      if (queue.kind.runsCommands !== true) projected += projections.steps - projectionSteps;
+      if (queue.kind.runsCommands !== true) indexWork += derivedIndexes.steps - indexSteps;
       steps.set(queue.timerQueue.prefix, (queue.steps += 1 + budget.stepsUsed - stepsUsed));
       queues.splice(placeOf(queues, queue), 0, queue);
       yield;

@@ -16,8 +16,8 @@ import type { Random } from "../base/random.ts";
 import type { Reply } from "../base/reply.ts";
 import type { Roster } from "../cluster/members.ts";
 import type { Databases } from "../keys/databases.ts";
+import type { DerivedIndexes } from "../keys/derived-indexes.ts";
 import type { Keyspace } from "../keys/keyspace.ts";
-import type { Projections } from "../keys/projections.ts";
 import type { Scripts } from "./scripts.ts";
 
 /** The first argument of each command and hook. */
@@ -47,7 +47,7 @@ export interface CommandContext {
   readonly meter: Meter;
   readonly keys: HostKeys;
   readonly databases: HostDatabases;
-  readonly projections: HostProjections;
+  readonly derivedIndexes: HostDerivedIndexes;
   readonly scripts: Scripts;
   readonly access: Access;
   readonly membership: Membership;
@@ -101,10 +101,10 @@ export type HostKeys = Pick<
   | "checkDeadline"
 >;
 
-/** Each database has its own keys and projections. `databaseAt` converts the number that a client has given. */
+/** Each database has its own keys and derived indexes. `databaseAt` converts the number that a client has given. */
 export type HostDatabases = Pick<
   Databases,
-  "selected" | "spareBytes" | "select" | "visit" | "swap" | "flushAll" | "projectionsWhere"
+  "selected" | "spareBytes" | "select" | "visit" | "swap" | "flushAll" | "derivedIndexesWhere"
 >;
 
 /** The records of one kind, ordered by their keys, and the deadlines of its module. */
@@ -113,17 +113,17 @@ export type HostRecords = Pick<
   "get" | "range" | "put" | "delete" | "drop" | "ownerOf" | "usageOf" | "setDeadline" | "clearDeadline"
 >;
 
-/** The projections and journals of the selected database. */
-export type HostProjections = Pick<
-  Projections,
+/** The derived indexes and change captures of the selected database. */
+export type HostDerivedIndexes = Pick<
+  DerivedIndexes,
   | "all"
   | "stepsPerCommit"
   | "create"
   | "open"
   | "wake"
   | "drop"
-  | "note"
-  | "notesOf"
+  | "addChangeRecord"
+  | "changeRecordsOf"
   | "keep"
   | "exempt"
   | "outputBytesMax"

@@ -22,12 +22,12 @@
 
 import type { MemberNumber } from "@quorate/core";
 import type { Deadline } from "../accounts/deadlines.ts";
-import type { Projection } from "../accounts/meta.ts";
+import type { DerivedIndex } from "../accounts/meta.ts";
 import type { RecordsName } from "../accounts/records.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Arguments, CommandFacts } from "../base/command.ts";
 import type { Reply } from "../base/reply.ts";
-import type { JournalChange, Note, ProjectedChange } from "../keys/projections.ts";
+import type { CaptureChange, ChangeRecord, IndexedChange } from "../keys/derived-indexes.ts";
 import type { CommandContext } from "./host.ts";
 
 export const MODULE_NAME: RegExp = /^[a-z][a-z0-9-]*$/;
@@ -46,7 +46,7 @@ export interface CommandFamily<Context = CommandContext> {
   readonly title: string;
   /**
    * The users of tenants may run its commands, except those with the flag `admin`. Set it only if the commands use no state but
-   * keys, their projections, and kinds of records that are for tenants too.
+   * keys, their derived indexes, and kinds of records that are for tenants too.
    */
   readonly isForTenants?: boolean;
   readonly commands: readonly CommandDefinition<Context>[];
@@ -76,20 +76,20 @@ export interface Module<Context = CommandContext> {
   /** Runs after the commands of a commit, if the commit used the records of this module before this hook's turn. A failure suspends the module. */
   endCommit?(context: Context): void;
   /**
-   * Runs after each change of a key that a projection of this module covers, and returns its work in steps. It uses the meter
+   * Runs after each change of a key that a derived index of this module covers, and returns its work in steps. It uses the meter
    * of the work that has changed the key, and an exception undoes that work. It must not read or change other keys.
    */
-  onKeyChange?(context: Context, change: ProjectedChange): number;
+  onKeyChange?(context: Context, change: IndexedChange): number;
   /**
-   * Returns the next work of a projection, or undefined if it has none. After `projections.wake`, the kernel calls this hook at the end of
-   * commits until it returns undefined. The database of the projection is selected.
+   * Returns the next work of a derived index, or undefined if it has none. After `derivedIndexes.wake`, the kernel calls this hook at the end of
+   * commits until it returns undefined. The database of the index is selected.
    */
-  nextWork?(context: Context, projection: Projection): ScheduledWork | undefined;
-  /** For a module that creates journals. They use these hooks instead of the two above. */
-  readonly journals?: JournalHooks;
+  nextWork?(context: Context, derivedIndex: DerivedIndex): ScheduledWork | undefined;
+  /** For a module that creates change captures. They use these hooks instead of the two above. */
+  readonly captures?: CaptureHooks;
 }
 
-/** Work of a projection that does not fit into a command. The kernel decides when it runs, and charges its payers. */
+/** Work of a derived index that does not fit into a command. The kernel decides when it runs, and charges its payers. */
 export interface ScheduledWork {
   /**
    * The member that pays, together with the tenant of the database. The work waits until both have steps. `NO_MEMBER` selects the
@@ -143,25 +143,30 @@ export interface DeadlineKind<Context = CommandContext> {
 // biome-ignore lint/suspicious/noConfusingVoidType: most kinds return nothing
 export type Progress = { readonly items?: number; readonly hasMore?: boolean } | void;
 
-/** The database of the journal is selected. The hooks must not call commands. */
-export interface JournalHooks {
+/** The database of the change capture is selected. The hooks must not call commands. */
+export interface CaptureHooks {
   /** As `onKeyChange`. Without a change, a flush or SWAPDB has given the database other keys. */
-  onChange(context: CommandContext, journal: Projection, change: JournalChange | undefined): number;
-  /** For a passive journal whose `onChange` has exceeded its limits and was undone. It does a small, fixed amount of work. */
-  onOverflow(context: CommandContext, journal: Projection, change: JournalChange | undefined): number;
+  onChange(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number;
+  /** For a passive capture whose `onChange` has exceeded its limits and was undone. It does a small, fixed amount of work. */
+  onOverflow(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number;
   /** As `Module.nextWork`. */
-  nextWork(context: CommandContext, journal: Projection): ScheduledWork | undefined;
+  nextWork(context: CommandContext, capture: DerivedIndex): ScheduledWork | undefined;
   /**
-   * Gets the notes of a commit at its end, in parts. `next` follows the part. The hook may write keys that no
-   * journal takes notes of.
+   * Gets the change records of a commit at its end, in parts. `next` follows the part. The hook may write keys that no
+   * change capture covers.
    */
-  onNotes(context: CommandContext, journal: Projection, notes: readonly Note[], next: Note | undefined): void;
+  onChangeRecords(
+    context: CommandContext,
+    capture: DerivedIndex,
+    changeRecords: readonly ChangeRecord[],
+    next: ChangeRecord | undefined,
+  ): void;
   /** For metrics. */
-  countsOf(journal: Projection): JournalCounts;
+  countsOf(capture: DerivedIndex): CaptureCounts;
 }
 
-export interface JournalCounts {
+export interface CaptureCounts {
   /** Since its creation. */
-  readonly notes: number;
+  readonly changeRecords: number;
   readonly isStopped: boolean;
 }

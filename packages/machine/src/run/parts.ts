@@ -20,11 +20,11 @@ import { type Cluster, Members, SOLO_CLUSTER } from "../cluster/members.ts";
 import { RateLimits } from "../cluster/rate-limits.ts";
 import { ChangeLog } from "../keys/change-log.ts";
 import { Databases } from "../keys/databases.ts";
+import { DerivedIndexes } from "../keys/derived-indexes.ts";
 import { Flusher } from "../keys/flusher.ts";
 import { Garbage } from "../keys/garbage.ts";
 import { Headers } from "../keys/headers.ts";
 import { Keyspace } from "../keys/keyspace.ts";
-import { Projections } from "../keys/projections.ts";
 import { Savepoints } from "../keys/savepoints.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Digests } from "../store/digests.ts";
@@ -55,7 +55,7 @@ export interface KernelParts {
   readonly headers: Headers;
   readonly databases: Databases;
   readonly log: ChangeLog;
-  readonly projections: Projections;
+  readonly derivedIndexes: DerivedIndexes;
   readonly garbage: Garbage;
   readonly savepoints: Savepoints;
 }
@@ -99,9 +99,9 @@ export function openParts(
   const headers = new Headers(batch, digests, budget, meta.keyspace, (cacheBytes * 3) / 4, config.keyBytesMax);
   const log = new ChangeLog(batch, budget, meta, config);
   const garbage: Garbage = new Garbage(batch, meta, usage, (...header) => keys.releaseFlushed(...header));
-  const projections = new Projections({ ...accounts, garbage, stepLimits });
+  const derivedIndexes = new DerivedIndexes({ ...accounts, garbage, stepLimits });
   const messages: Message[] = [];
-  const data = { ...accounts, headers, log, garbage, projections, messages };
+  const data = { ...accounts, headers, log, garbage, derivedIndexes, messages };
   const keys = new Keyspace(data);
   const databases = new Databases({ ...data, keys });
   const savepoints = new Savepoints(data);

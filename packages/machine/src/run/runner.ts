@@ -45,11 +45,11 @@ import type { Members } from "../cluster/members.ts";
 import { NO_MEMBER, type RateLimits } from "../cluster/rate-limits.ts";
 import type { ChangeLog } from "../keys/change-log.ts";
 import type { Databases } from "../keys/databases.ts";
+import type { DerivedIndexes } from "../keys/derived-indexes.ts";
 import type { Garbage } from "../keys/garbage.ts";
 import type { Headers } from "../keys/headers.ts";
 import { ReadCounts } from "../keys/key-uses.ts";
 import type { Keyspace } from "../keys/keyspace.ts";
-import type { Projections } from "../keys/projections.ts";
 import type { Savepoints } from "../keys/savepoints.ts";
 import type { Digests } from "../store/digests.ts";
 import { ContextAccess } from "./access.ts";
@@ -120,7 +120,7 @@ export class Runner implements Executor {
   readonly headers: Headers;
   readonly databases: Databases;
   readonly log: ChangeLog;
-  readonly projections: Projections;
+  readonly derivedIndexes: DerivedIndexes;
   readonly garbage: Garbage;
   readonly savepoints: Savepoints;
   readonly meter: Meter;
@@ -198,7 +198,7 @@ export class Runner implements Executor {
     this.headers = parts.headers;
     this.databases = parts.databases;
     this.log = parts.log;
-    this.projections = parts.projections;
+    this.derivedIndexes = parts.derivedIndexes;
     this.garbage = parts.garbage;
     this.savepoints = parts.savepoints;
     this.skipped = skipped;
@@ -329,7 +329,7 @@ export class Runner implements Executor {
     this.#random = undefined;
     this.workKind = work.command?.entry?.name ?? work.kind;
     if (work.budgetClass === "query") return;
-    this.projections.transaction++;
+    this.derivedIndexes.transaction++;
     this.#observer.begun?.(this.workName, this.workKind);
   }
 

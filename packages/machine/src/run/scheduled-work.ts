@@ -2,28 +2,37 @@
 
 import type { MemberNumber, Millis } from "@quorate/core";
 import { SYSTEM } from "../access/principals.ts";
-import type { Projection } from "../accounts/meta.ts";
+import type { DerivedIndex } from "../accounts/meta.ts";
 import { NO_MEMBER } from "../cluster/rate-limits.ts";
-import { isJournal } from "../keys/projections.ts";
+import { isCapture } from "../keys/derived-indexes.ts";
 import type { KernelContext } from "./kernel-context.ts";
 import type { Attempt, ScheduledWork } from "./module.ts";
 
-/** Paused work is tried again after this time. A limit rarely changes, but the readers of a journal often make space. */
+/** Paused work is tried again after this time. A limit rarely changes, but the readers of a change capture often make space. */
 const PAUSE_MS = 1000;
-const JOURNAL_PAUSE_MS = 250;
+const CAPTURE_PAUSE_MS = 250;
 
 /** Runs one turn, or schedules it for the time at which its payers have steps. Returns its work in steps. */
-export function runTurn(context: KernelContext, projection: Projection, work: ScheduledWork, stepsMax: number): number {
-  const { projections, time } = context;
-  const at = readyAt(context, projection, work);
-  const pauseMs = isJournal(projection) ? JOURNAL_PAUSE_MS : PAUSE_MS;
-  projections.schedule(projection, Math.min(time + pauseMs, Math.ceil(at)));
+export function runTurn(
+  context: KernelContext,
+  derivedIndex: DerivedIndex,
+  work: ScheduledWork,
+  stepsMax: number,
+): number {
+  const { derivedIndexes, time } = context;
+  const at = readyAt(context, derivedIndex, work);
+  const pauseMs = isCapture(derivedIndex) ? CAPTURE_PAUSE_MS : PAUSE_MS;
+  derivedIndexes.schedule(derivedIndex, Math.min(time + pauseMs, Math.ceil(at)));
   if (at > time) return 0;
   if (work.payer !== undefined) context.bill(work.payer);
   return work.run({ stepsMax, attempt: (run) => attempt(context, run) });
 }
 
-function readyAt(context: KernelContext, projection: Projection, { addsData, isPaused, payer }: ScheduledWork): Millis {
+function readyAt(
+  context: KernelContext,
+  derivedIndex: DerivedIndex,
+  { addsData, isPaused, payer }: ScheduledWork,
+): Millis {
   const { rateLimits, meta, tenants, time } = context;
   if (isPaused === true || (addsData === true && isFull(context))) return Infinity;
   if (payer === undefined) return time;
@@ -32,7 +41,7 @@ function readyAt(context: KernelContext, projection: Projection, { addsData, isP
     time,
     // The commands of a member come first. Timers have no such claim to the shared rate limit.
     payer === NO_MEMBER ? rateLimits.readyAt(payer) : rateLimits.spareAt(payer),
-    tenant === undefined ? 0 : isJournal(projection) ? tenants.journalsReadyAt : tenants.readyAt(tenant, false),
+    tenant === undefined ? 0 : isCapture(derivedIndex) ? tenants.capturesReadyAt : tenants.readyAt(tenant, false),
   );
 }
 

@@ -1,7 +1,7 @@
 // The table of all commands. Servers, COMMAND DOCS and the command reference use it.
 
 import { invariant, type Level } from "@quorate/core";
-import type { Projection } from "../accounts/meta.ts";
+import type { DerivedIndex } from "../accounts/meta.ts";
 import { type Arguments, NESTING_MAX } from "../base/command.ts";
 import { deriveCategories } from "./categories.ts";
 import type {
@@ -76,9 +76,12 @@ function register<Kind extends { readonly name: string }>(
   kinds.set(kind.name, kind);
 }
 
-export function moduleOfProjection({ modules }: CommandTable, { module: name }: Projection): BuiltInModule {
+export function moduleOfDerivedIndex({ modules }: CommandTable, { module: name }: DerivedIndex): BuiltInModule {
   const module = modules.find((each) => each.name === name);
-  invariant(module !== undefined, () => `the state has a projection of the module ${name}; start the replica with it`);
+  invariant(
+    module !== undefined,
+    () => `the state has a derived index of the module ${name}; start the replica with it`,
+  );
   return module;
 }
 
@@ -128,7 +131,7 @@ export function mayGrow(commands: CommandTable, command: BuiltInCommand, args: A
   return commandsWithin(commands, command, args).some((inner) => inner.command?.flags.includes("grows"));
 }
 
-/** Whether it can do so through a journal. */
-export function mayGrowJournals(commands: CommandTable, command: BuiltInCommand, args: Arguments): boolean {
-  return [{ command }, ...commandsWithin(commands, command, args)].some((each) => each.command?.growsJournals);
+/** Whether it can do so through a change capture. */
+export function mayGrowCaptures(commands: CommandTable, command: BuiltInCommand, args: Arguments): boolean {
+  return [{ command }, ...commandsWithin(commands, command, args)].some((each) => each.command?.growsCaptures);
 }

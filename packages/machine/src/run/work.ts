@@ -1,4 +1,4 @@
-// A unit of work: a command, a query, a deadline, a hook, or a step of projections, eviction or garbage. Only `pipeline.ts` runs one.
+// A unit of work: a command, a query, a deadline, a hook, or a step of derived indexes, eviction or garbage. Only `pipeline.ts` runs one.
 
 import type { ByteString } from "../base/byte-string.ts";
 import type { LoggedCommand } from "../base/logged-command.ts";

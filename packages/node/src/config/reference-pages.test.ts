@@ -62,7 +62,7 @@ describe("docs/reference/metrics.md", () => {
         keys: 1,
         leases: 0,
         sessions: 0,
-        projections: { count: 0, bytes: 0 },
+        derivedIndexes: { count: 0, bytes: 0 },
         scripts: 0,
         audit: { admin: { first: 1, last: 0 }, keys: { first: 1, last: 0 }, refused: { first: 1, last: 0 } },
         polls: { panels: 0, open: 0, ended: { approved: 0 } },

@@ -89,7 +89,7 @@ it("a feed stays inside its tenant, and ends with it", () => {
   expect(driver.take("f").slice(1)).toEqual(["SET a 1"]);
   driver.user = "";
   for (const line of ["USER.DROP web CASCADE", "TENANT.DROP shop"]) driver.cli(line);
-  expect(driver.machine.stats.journals).toEqual([]);
+  expect(driver.machine.stats.captures).toEqual([]);
 });
 
 it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or maxmemory", (policy) => {

@@ -51,14 +51,14 @@ const viewOfAnn = (world: World): string[] => [
   world.as("ann", "INCR writes"),
 ];
 
-it("each registered family of commands, and each kind of deadline, hook and projection has an input", () => {
+it("each registered family of commands, and each kind of deadline, hook and derived index has an input", () => {
   expect(FAMILIES.filter((family) => !EXAMPLES.some(({ command }) => command.family === family))).toEqual([]);
   expect(Object.keys(DEADLINE_LOADS).sort()).toEqual([...commandTable(MODULES).deadlines.keys()].sort());
   const { modules } = new World().machine.commands;
   const hooks = modules.flatMap(({ name, endCommit }) => (endCommit ? `${name}.endCommit` : []));
   expect(Object.keys(BACKGROUND_LOADS)).toEqual(expect.arrayContaining(hooks));
   // The loads create indexes and feeds.
-  expect(modules.filter((each) => each.nextWork ?? each.journals).map(({ name }) => name)).toEqual(["redis", "search"]);
+  expect(modules.filter((each) => each.nextWork ?? each.captures).map(({ name }) => name)).toEqual(["redis", "search"]);
 });
 
 it.each(Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }))(
@@ -147,8 +147,8 @@ it("a module whose hook has failed refuses writes and answers reads, until a ret
   expect(height()).toContain("0x2");
 });
 
-it("a feed that has lost its notes starts again with all keys after a retry", () => {
-  const { world } = runWithFault("notes", BACKGROUND_LOADS["notes"]!, 1);
+it("a feed that has lost its change records starts again with all keys after a retry", () => {
+  const { world } = runWithFault("change-records", BACKGROUND_LOADS["change-records"]!, 1);
   world.must("root", "WORK.RETRY 1");
   world.passDeadlines(1000);
   const entries = world.read(

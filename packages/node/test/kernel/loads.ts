@@ -153,19 +153,19 @@ const LARGE = "word ".repeat(2000);
 
 /** By the kind of work. It runs in the commit of the last command. */
 export const BACKGROUND_LOADS: Readonly<Record<string, Load>> = {
-  projection: {
+  "derived-index": {
     arm(world, user, count) {
       world.many(user, count, (name) => ["HSET", name, "text", LARGE, "other", world.filler]);
       world.as(user, "FT.CREATE words ON HASH PREFIX 1 k SCHEMA text TEXT");
     },
   },
-  journal: {
+  "change-capture": {
     arm(world, user, count) {
       world.many(user, count, (name) => ["SET", name, LARGE]);
       world.as(user, "FEED.CREATE changes PREFIX k");
     },
   },
-  notes: {
+  "change-records": {
     arm(world, user, count) {
       world.as(user, "FEED.CREATE changes PREFIX k");
       world.many(user, count, (name) => ["SET", name, "1"]);

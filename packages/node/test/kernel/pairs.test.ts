@@ -74,7 +74,7 @@ it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %
       if (event === "a removed tenant") expect(keys.filter(isOfTenant), what).toEqual([]);
       if (event === "a removed tenant" || event === "namesakes") {
         expect(keys.filter(isOfFirstUsers), what).toEqual([]);
-        expect(world.machine.stats.journals, what).toEqual([]);
+        expect(world.machine.stats.captures, what).toEqual([]);
       }
       if (event === "namesakes") expect(world.read("eve", "TIMER.LIST"), what).toBe("(empty array)");
       world.passDeadlines(11 * DUE_MS);

@@ -39,7 +39,7 @@ function metrics() {
   made.watch({
     status: () => STATUS,
     stats: () => ({
-      projections: { count: 1, bytes: 100 },
+      derivedIndexes: { count: 1, bytes: 100 },
       keys: 7,
       leases: 2,
       sessions: 3,

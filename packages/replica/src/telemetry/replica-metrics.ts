@@ -46,16 +46,16 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
     "Units of work that have failed, and wait for an administrator.",
     ({ suspended }) => suspended,
   );
-  count("indexes", "Search indexes of all databases.", ({ projections }) => projections.count);
-  count("index_bytes", "Size of the search indexes.", ({ projections }) => projections.bytes);
-  count("feeds", "Feeds of all databases.", ({ journals = [] }) => journals.length);
+  count("indexes", "Search indexes of all databases.", ({ derivedIndexes }) => derivedIndexes.count);
+  count("index_bytes", "Size of the search indexes.", ({ derivedIndexes }) => derivedIndexes.bytes);
+  count("feeds", "Feeds of all databases.", ({ captures = [] }) => captures.length);
   count(
     "feeds_stopped",
     "Feeds that have stopped and missed a change.",
-    ({ journals = [] }) => journals.filter(({ isStopped }) => isStopped).length,
+    ({ captures = [] }) => captures.filter(({ isStopped }) => isStopped).length,
   );
-  count("feed_entries", "Entries that the present feeds have recorded since their creation.", ({ journals = [] }) =>
-    journals.reduce((sum, { notes }) => sum + notes, 0),
+  count("feed_entries", "Entries that the present feeds have recorded since their creation.", ({ captures = [] }) =>
+    captures.reduce((sum, { changeRecords }) => sum + changeRecords, 0),
   );
   count("panels", "Panels of voters.", ({ polls }) => polls.panels);
   count("votes_open", "Open votes.", ({ polls }) => polls.open);

@@ -1,6 +1,6 @@
 // Errors for commands without a reply. They say whether the command was not applied, or may have been applied, and what to do.
 import { WORDS_MAX } from "@quorate/core";
-import { byteString, type MachineConfig, mayGrow, mayGrowJournals, type TableEntry } from "@quorate/machine";
+import { byteString, type MachineConfig, mayGrow, mayGrowCaptures, type TableEntry } from "@quorate/machine";
 import type { RefusalReason, Words } from "../replica-api.ts";
 import type { RunningReplica } from "../running-replica.ts";
 import type { RunOptions } from "./entry.ts";
@@ -65,7 +65,7 @@ export function spaceRefusal(replica: RunningReplica, command: TableEntry, words
   const [{ commands }, args] = [replica, words.slice(1).map(byteString)];
   const grows =
     mayGrow(commands, command, args) ||
-    (mayGrowJournals(commands, command, args) && replica.stats()?.journals?.some(({ isStopped }) => !isStopped));
+    (mayGrowCaptures(commands, command, args) && replica.stats()?.captures?.some(({ isStopped }) => !isStopped));
   return grows ? OUT_OF_SPACE : undefined;
 }
 

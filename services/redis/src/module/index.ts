@@ -40,7 +40,7 @@ export const redisModule: Module = {
     transactionCommands,
   ].map(withRuleFacts),
   serverCommands: [...SERVER_CATEGORIES.keys()],
-  journals: feedHooks,
+  captures: feedHooks,
   belongingsOf: (context, user) => (feedsOfUser(context, user).length > 0 ? "feeds" : undefined),
   release: dropFeedsOfUser,
 };

@@ -1,4 +1,4 @@
-// The module of documents and search. A document is a key, and an index is a projection of keys, so tenants have their own.
+// The module of documents and search. A document is a key, and a search index is a derived index, so tenants have their own.
 import type { Module } from "@quorate/machine";
 import { nextWork } from "./indexes/build.ts";
 import { MODULE } from "./indexes/catalog.ts";
@@ -14,6 +14,6 @@ export const searchModule: Module = {
     { name: "json", title: "JSON documents", isForTenants: true, commands: [...wholeCommands, ...typedCommands] },
     { name: "search", title: "Search", isForTenants: true, commands: [...indexCommands, ...queryCommands] },
   ],
-  onKeyChange: (state, change) => new SearchIndex(state, change.projection).follow(change),
+  onKeyChange: (state, change) => new SearchIndex(state, change.derivedIndex).follow(change),
   nextWork,
 };

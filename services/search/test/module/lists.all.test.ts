@@ -1,4 +1,4 @@
-import { Batch, MemoryStore, type ProjectionRecords, type Range } from "@quorate/machine";
+import { Batch, type DerivedIndexRecords, MemoryStore, type Range } from "@quorate/machine";
 import { SEED } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { Chance } from "../../../redis/test/module/compare/chance.ts";
@@ -11,7 +11,7 @@ it("a list equals a map while its chunks are sealed, split and emptied, and leav
     range: (range: Range) => batch.range(range),
     set: (key: string, value: string | undefined) => batch.set(key, value),
   };
-  const lists = new Lists(records as ProjectionRecords, { step: () => undefined });
+  const lists = new Lists(records as DerivedIndexRecords, { step: () => undefined });
   const set = (id: number, payload: string | undefined): void => {
     lists.set("name", id, payload);
     if (payload === undefined) model.delete(id);

@@ -237,7 +237,7 @@ describe("an index", () => {
     expect(driver.read(["\0\x01", "FT.SEARCH", "i", "zero", "NOCONTENT"])).toEqual([1, "c"]);
     driver.do("FLUSHALL");
     while (driver.nextDeadline !== undefined) driver.commit([]);
-    expect([driver.entries().filter(([key]) => key[0] === "d"), driver.machine.stats.projections.count]).toEqual([
+    expect([driver.entries().filter(([key]) => key[0] === "d"), driver.machine.stats.derivedIndexes.count]).toEqual([
       [],
       0,
     ]);
@@ -361,6 +361,6 @@ describe("permissions", () => {
     expect(driver.do("HSET more title", Array.from({ length: 100 }, (_, at) => `w${at}`).join(" "))).toMatch(/^OOM/);
     driver.user = "";
     for (const line of ["USER.DROP web", "TENANT.DROP shop"]) driver.do(line);
-    expect([driver.machine.stats.projections.count, driver.find("i", "machine")]).toEqual([1, ["b", "a"]]);
+    expect([driver.machine.stats.derivedIndexes.count, driver.find("i", "machine")]).toEqual([1, ["b", "a"]]);
   });
 });

@@ -38,7 +38,7 @@ function withQuotas(before: Tenant, args: Arguments): Tenant {
 /** Its keys are gone at once; later commits delete its other records. */
 function removeTenant(context: KernelContext, tenant: Tenant): void {
   context.databases.visit(tenant.database, () => {
-    for (const { id } of context.projections.detachJournals()) context.suspensions.remove(SUBJECTS.projection(id));
+    for (const { id } of context.derivedIndexes.detachCaptures()) context.suspensions.remove(SUBJECTS.derivedIndex(id));
     context.keys.flush();
   });
   context.tenants.remove(tenant);

@@ -7,34 +7,34 @@ import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { DeclaredError } from "../../base/command-error.ts";
 import { errors, shown } from "../../base/errors.ts";
 import { array, bulk, bulkOrNull, integer, type Reply } from "../../base/reply.ts";
-import { isJournal } from "../../keys/projections.ts";
+import { isCapture } from "../../keys/derived-indexes.ts";
 import { type Hook, hookTask } from "../../run/background-work.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { discard } from "../../run/release.ts";
-import { moduleOfProjection } from "../../run/table.ts";
+import { moduleOfDerivedIndex } from "../../run/table.ts";
 
 const numberArgument = (arg: string): number => rangedInteger(arg, 0, 2 ** 47);
 
-const projectionOf = (context: KernelContext, { subject }: Suspension) =>
-  context.databases.projectionsWhere(({ id }) => SUBJECTS.projection(id) === subject)[0];
+const derivedIndexOf = (context: KernelContext, { subject }: Suspension) =>
+  context.databases.derivedIndexesWhere(({ id }) => SUBJECTS.derivedIndex(id) === subject)[0];
 
 function retry(context: KernelContext, suspension: Suspension): void {
   const { commands } = context;
   const { kind, subject } = suspension;
   const module = commands.modules.find(({ name }) => SUBJECTS.module(name) === subject);
-  const projection = projectionOf(context, suspension);
+  const derivedIndex = derivedIndexOf(context, suspension);
   if (isDeadlineKey(subject)) context.deadlines.add(deadlineOf(subject));
   else if (module !== undefined) {
     context.budget.checkCommitBudget();
     const outcome = context.runTask(hookTask(context, module, kind.slice(module.name.length + 1) as Hook));
     if (outcome.kind !== "done") throw new DeclaredError(outcome.reply);
-  } else if (projection !== undefined)
-    context.databases.visit(projection.database, () => {
-      context.projections.wake(projection);
-      if (!isJournal(projection)) return;
-      // The journal has lost notes, so it starts again as after a flush.
-      const journal = context.projections.all.find(({ id }) => id === projection.id)!;
-      moduleOfProjection(commands, journal).journals!.onOverflow(context, journal, undefined);
+  } else if (derivedIndex !== undefined)
+    context.databases.visit(derivedIndex.database, () => {
+      context.derivedIndexes.wake(derivedIndex);
+      if (!isCapture(derivedIndex)) return;
+      // The capture has lost change records, so it starts again as after a flush.
+      const capture = context.derivedIndexes.all.find(({ id }) => id === derivedIndex.id)!;
+      moduleOfDerivedIndex(commands, capture).captures!.onOverflow(context, capture, undefined);
     });
 }
 
@@ -59,7 +59,7 @@ function resume(context: KernelContext, args: Arguments, act: typeof retry): Rep
 
 function suspensionReply(context: KernelContext, suspension: Suspension): Reply {
   const { commit, error, kind, number, subject, tenant } = suspension;
-  const name = isDeadlineKey(subject) ? deadlineOf(subject).id : projectionOf(context, suspension)?.name;
+  const name = isDeadlineKey(subject) ? deadlineOf(subject).id : derivedIndexOf(context, suspension)?.name;
   const fields = {
     number: integer(number),
     kind: bulk(kind),

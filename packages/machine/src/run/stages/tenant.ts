@@ -3,8 +3,8 @@ import { accessErrors } from "../../base/access-errors.ts";
 import type { Runner } from "../runner.ts";
 import { refusal, type Stage } from "../work.ts";
 
-/** The kind of the scheduled work of a journal. */
-export const JOURNAL = "journal";
+/** The kind of the scheduled work of a change capture. */
+export const CAPTURE = "change-capture";
 
 /** The author of a block may state any timestamp. A false one gives a tenant at most the steps of this time in advance. */
 const LEAD_MS_MAX = 60_000;
@@ -22,8 +22,8 @@ export const tenant: Stage<Runner> = (work, context, next) => {
   const { passiveSteps, stepsUsed } = budget;
   const outcome = next(work);
   const steps = budget.stepsUsed - stepsUsed;
-  const ofJournals = work.kind === JOURNAL ? steps : budget.passiveSteps - passiveSteps;
+  const ofCaptures = work.kind === CAPTURE ? steps : budget.passiveSteps - passiveSteps;
   // Log time stands still while a cluster only reads.
-  tenants.spend(paying, steps, isQuery ? work.now : context.time, isQuery, ofJournals);
+  tenants.spend(paying, steps, isQuery ? work.now : context.time, isQuery, ofCaptures);
   return outcome;
 };

@@ -6,12 +6,12 @@ import {
   bulk,
   type CommandContext,
   type CommandFamily,
+  type DerivedIndex,
   integer,
   type KeyAccess,
-  type LocatedProjection,
+  type LocatedDerivedIndex,
   NO_KEYS,
   OK,
-  type Projection,
   type Reply,
   rangedInteger,
   syntaxError,
@@ -22,7 +22,7 @@ import {
 import { editStream } from "../commands/stream.ts";
 import { errors } from "../errors.ts";
 import {
-  currentJournal,
+  currentCapture,
   type Feed,
   feedOf,
   fullness,
@@ -75,8 +75,8 @@ function optionsOf({ config }: CommandContext, args: Arguments): Options {
   return options;
 }
 
-const journalsOf = ({ projections }: CommandContext): readonly Projection[] =>
-  projections.all.filter(({ module }) => module === MODULE);
+const capturesOf = ({ derivedIndexes }: CommandContext): readonly DerivedIndex[] =>
+  derivedIndexes.all.filter(({ module }) => module === MODULE);
 
 /** The permissions decide as if the stream were an argument. */
 function permitsStream(context: CommandContext, command: string, name: ByteString, access: KeyAccess): boolean {
@@ -84,70 +84,70 @@ function permitsStream(context: CommandContext, command: string, name: ByteStrin
   return context.access.permits(entry, [command, streamOf({ name })]);
 }
 
-function existing(context: CommandContext, command: string, name: ByteString, access: KeyAccess): Projection {
+function existing(context: CommandContext, command: string, name: ByteString, access: KeyAccess): DerivedIndex {
   if (!NAME.test(name)) throw errors.feedName();
   if (!permitsStream(context, command, name, access)) throw errors.feedStreamPermission(streamOf({ name }));
-  const journal = journalsOf(context).find((each) => each.name === name);
-  if (journal === undefined) throw errors.noFeed(name);
-  return journal;
+  const capture = capturesOf(context).find((each) => each.name === name);
+  if (capture === undefined) throw errors.noFeed(name);
+  return capture;
 }
 
 /** The feed has the permissions of the user, never those of a panel. */
-function ownership(context: CommandContext, journal: Pick<Projection, "name" | "prefixes">, refuses: boolean) {
+function ownership(context: CommandContext, capture: Pick<DerivedIndex, "name" | "prefixes">, refuses: boolean) {
   const { access, author } = context;
-  if (!mayOwn(context, access.permissionsOf(access.owner), journal, refuses))
-    throw (refuses ? errors.feedRefusalPermission : errors.feedPermission)(streamOf(journal));
+  if (!mayOwn(context, access.permissionsOf(access.owner), capture, refuses))
+    throw (refuses ? errors.feedRefusalPermission : errors.feedPermission)(streamOf(capture));
   return { owner: access.owner, payer: author, stop: "" } as const;
 }
 
 /** The stream exists from the start, so that quotas count it and consumer groups can be created. */
-function start(context: CommandContext, journal: Projection): Reply {
-  editStream(context, streamOf(journal)).save(context, streamOf(journal), "xadd");
-  reset(context, currentJournal(context, journal));
+function start(context: CommandContext, capture: DerivedIndex): Reply {
+  editStream(context, streamOf(capture)).save(context, streamOf(capture), "xadd");
+  reset(context, currentCapture(context, capture));
   return OK;
 }
 
-function removeStream({ keys }: CommandContext, journal: Projection): void {
-  if (keys.read(streamOf(journal)) !== undefined) keys.remove(streamOf(journal), "del");
+function removeStream({ keys }: CommandContext, capture: DerivedIndex): void {
+  if (keys.read(streamOf(capture)) !== undefined) keys.remove(streamOf(capture), "del");
 }
 
 /** In all databases. */
-export const feedsOfUser = (context: CommandContext, user: number): readonly LocatedProjection[] =>
-  context.databases.projectionsWhere((each) => each.module === MODULE && feedOf(each).owner.id === user);
+export const feedsOfUser = (context: CommandContext, user: number): readonly LocatedDerivedIndex[] =>
+  context.databases.derivedIndexesWhere((each) => each.module === MODULE && feedOf(each).owner.id === user);
 
 export function dropFeedsOfUser(context: CommandContext, user: number): void {
-  for (const journal of feedsOfUser(context, user))
-    context.databases.visit(journal.database, () => drop(context, journal));
+  for (const capture of feedsOfUser(context, user))
+    context.databases.visit(capture.database, () => drop(context, capture));
 }
 
-function drop(context: CommandContext, journal: Projection): void {
-  context.projections.drop(journal);
-  removeStream(context, journal);
+function drop(context: CommandContext, capture: DerivedIndex): void {
+  context.derivedIndexes.drop(capture);
+  removeStream(context, capture);
 }
 
-function stateOf(context: CommandContext, journal: Projection): string {
-  const { copy, deferred, refuses } = feedOf(journal);
-  if (stopOf(context, journal) !== "") return "stopped";
-  if (refuses && isFull(context, journal)) return "full";
+function stateOf(context: CommandContext, capture: DerivedIndex): string {
+  const { copy, deferred, refuses } = feedOf(capture);
+  if (stopOf(context, capture) !== "") return "stopped";
+  if (refuses && isFull(context, capture)) return "full";
   if (deferred.keys.length > 0) return "copying";
   if (copy === undefined) return "following";
-  return fullness(context, journal) >= COPY_SHARE ? "waiting" : "copying";
+  return fullness(context, capture) >= COPY_SHARE ? "waiting" : "copying";
 }
 
-const stopOf = (context: CommandContext, journal: Projection): string =>
-  feedOf(journal).stop || (isPermitted(context, journal) ? "" : "permission");
+const stopOf = (context: CommandContext, capture: DerivedIndex): string =>
+  feedOf(capture).stop || (isPermitted(context, capture) ? "" : "permission");
 
-function infoOf(context: CommandContext, journal: Projection): Reply {
-  const feed = feedOf(journal);
-  const { bytes, size } = streamSize(context, journal);
+function infoOf(context: CommandContext, capture: DerivedIndex): Reply {
+  const feed = feedOf(capture);
+  const { bytes, size } = streamSize(context, capture);
   const fields = {
-    name: journal.name,
-    id: `${context.cluster.slice(0, 16)}-${journal.id}`,
-    prefix: journal.prefixes[0]!,
-    stream: streamOf(journal),
+    name: capture.name,
+    id: `${context.cluster.slice(0, 16)}-${capture.id}`,
+    prefix: capture.prefixes[0]!,
+    stream: streamOf(capture),
     owner: utf8(userNameOf(feed.owner.name)),
-    state: stateOf(context, journal),
-    reason: stopOf(context, journal),
+    state: stateOf(context, capture),
+    reason: stopOf(context, capture),
     entries: feed.count,
     "last-id": `${feed.time}-${feed.count}`,
     "last-reset": feed.lastReset,
@@ -192,9 +192,9 @@ export const feedCommands: CommandFamily = {
         const { prefix, ...options } = optionsOf(context, args);
         const definition = { module: MODULE, name: name!, type: "all", prefixes: [prefix] } as const;
         const owned = ownership(context, definition, options.refuses);
-        const journals = journalsOf(context);
-        if (journals.some((each) => each.name === name)) throw errors.feedExists(name!);
-        if (journals.length >= FEEDS_MAX) throw errors.tooManyFeeds(FEEDS_MAX);
+        const captures = capturesOf(context);
+        if (captures.some((each) => each.name === name)) throw errors.feedExists(name!);
+        if (captures.length >= FEEDS_MAX) throw errors.tooManyFeeds(FEEDS_MAX);
         if (context.keys.read(streamOf(definition)) !== undefined) throw errors.feedStreamExists(streamOf(definition));
         const state = packFeed({
           ...options,
@@ -207,7 +207,7 @@ export const feedCommands: CommandFamily = {
           replacesStream: true,
         });
         const output = options.refuses ? undefined : { key: streamOf(definition), bytes: 0 };
-        return start(context, context.projections.create({ ...definition, output, state }));
+        return start(context, context.derivedIndexes.create({ ...definition, output, state }));
       },
     },
     {
@@ -220,10 +220,10 @@ export const feedCommands: CommandFamily = {
       syntax: "FEED.RESTART name",
       examples: [CREATE, { run: "FEED.RESTART users", reply: "OK" }],
       run(context, [name]) {
-        const journal = existing(context, "feed.restart", name!, "write");
-        updateFeed(context, journal, ownership(context, journal, feedOf(journal).refuses));
-        removeStream(context, journal);
-        return start(context, journal);
+        const capture = existing(context, "feed.restart", name!, "write");
+        updateFeed(context, capture, ownership(context, capture, feedOf(capture).refuses));
+        removeStream(context, capture);
+        return start(context, capture);
       },
     },
     {
@@ -252,7 +252,7 @@ export const feedCommands: CommandFamily = {
       syntax: "FEED.LIST",
       examples: [CREATE, { run: "FEED.LIST", reply: '1) "users"' }],
       run(context) {
-        const names = journalsOf(context).map(({ name }) => name);
+        const names = capturesOf(context).map(({ name }) => name);
         return array(
           names
             .filter((name) => permitsStream(context, "feed.list", name, "any"))

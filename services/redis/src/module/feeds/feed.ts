@@ -1,12 +1,12 @@
-// A feed records the changes under a prefix in a stream. It is a journal of the kernel; this file has its state.
+// A feed records the changes under a prefix in a stream. It is a change capture of the kernel; this file has its state.
 import type { Millis } from "@quorate/core";
 import {
   type ByteString,
   type CommandContext,
+  type DerivedIndex,
   type KeyAccess,
   type Owner,
   type Permissions,
-  type Projection,
   packList,
   packOwner,
   sized,
@@ -60,84 +60,84 @@ export interface Feed {
   readonly replacesStream: boolean;
 }
 
-const unpacked = new WeakMap<Projection, Feed>();
+const unpacked = new WeakMap<DerivedIndex, Feed>();
 
-export function feedOf(journal: Projection): Feed {
-  let feed = unpacked.get(journal);
-  if (feed === undefined) unpacked.set(journal, (feed = unpack(journal.state!)));
+export function feedOf(capture: DerivedIndex): Feed {
+  let feed = unpacked.get(capture);
+  if (feed === undefined) unpacked.set(capture, (feed = unpack(capture.state!)));
   return feed;
 }
 
-/** Each change of its state makes a new journal. */
-export const currentJournal = ({ projections }: CommandContext, { id }: Projection): Projection =>
-  projections.all.find((each) => each.id === id)!;
+/** Each change of its state makes a new object. */
+export const currentCapture = ({ derivedIndexes }: CommandContext, { id }: DerivedIndex): DerivedIndex =>
+  derivedIndexes.all.find((each) => each.id === id)!;
 
-export function updateFeed(context: CommandContext, journal: Projection, change: Partial<Feed>): void {
-  context.projections.keep(journal, packFeed({ ...feedOf(currentJournal(context, journal)), ...change }));
+export function updateFeed(context: CommandContext, capture: DerivedIndex, change: Partial<Feed>): void {
+  context.derivedIndexes.keep(capture, packFeed({ ...feedOf(currentCapture(context, capture)), ...change }));
 }
 
 /** A Byzantine member can state any `aheadMs`. A copy must not lose keys early by it, so that mode records log time. */
 export const unixTimeOf = ({ aheadMs, membership }: CommandContext, at: Millis): Millis =>
   membership.isByzantine ? at : at - aheadMs;
 
-export const streamOf = ({ name }: Pick<Projection, "name">): ByteString => FEED_KEYS + name;
+export const streamOf = ({ name }: Pick<DerivedIndex, "name">): ByteString => FEED_KEYS + name;
 
 /** The feed would create its stream again, and no limit refuses a command that only moves a key. */
-export function checkMovable({ projections }: CommandContext, key: ByteString): void {
-  if (projections.all.some((each) => each.module === MODULE && streamOf(each) === key))
+export function checkMovable({ derivedIndexes }: CommandContext, key: ByteString): void {
+  if (derivedIndexes.all.some((each) => each.module === MODULE && streamOf(each) === key))
     throw errors.feedStreamMoved(key);
 }
 
 /** The size of the stream, without the changes of this commit. */
-export function streamSize({ keys }: CommandContext, journal: Projection): { size: number; bytes: number } {
-  const entry = keys.peek(streamOf(journal));
+export function streamSize({ keys }: CommandContext, capture: DerivedIndex): { size: number; bytes: number } {
+  const entry = keys.peek(streamOf(capture));
   return entry?.type === "stream" ? entry.trees!.scores! : { size: 0, bytes: 0 };
 }
 
 /** The limit for the size of the stream. A quota or `maxmemory` can lower it for a feed that trims. */
-export function bytesMaxOf(context: CommandContext, journal: Projection): number {
-  return Math.max(1, Math.min(feedOf(journal).bytesMax, context.projections.outputBytesMax(journal)));
+export function bytesMaxOf(context: CommandContext, capture: DerivedIndex): number {
+  return Math.max(1, Math.min(feedOf(capture).bytesMax, context.derivedIndexes.outputBytesMax(capture)));
 }
 
 /** The used share of the lower limit, with the changes of this commit. */
 export function fullness(
   context: CommandContext,
-  journal: Projection,
-  bytesMax: number = bytesMaxOf(context, journal),
+  capture: DerivedIndex,
+  bytesMax: number = bytesMaxOf(context, capture),
 ): number {
-  const { bytes, size } = streamSize(context, journal);
-  const notes = context.projections.notesOf(journal);
-  const { lengthMax } = feedOf(journal);
-  return Math.max((size + notes.length) / lengthMax, (bytes + (notes.at(-1)?.total ?? 0)) / bytesMax);
+  const { bytes, size } = streamSize(context, capture);
+  const changeRecords = context.derivedIndexes.changeRecordsOf(capture);
+  const { lengthMax } = feedOf(capture);
+  return Math.max((size + changeRecords.length) / lengthMax, (bytes + (changeRecords.at(-1)?.total ?? 0)) / bytesMax);
 }
 
 /** For a feed that refuses. Commands that add no data also leave entries, so quotas and `maxmemory` do not bound a feed by themselves. */
-export function isFull(context: CommandContext, journal: Projection): boolean {
-  const noted = context.projections.notesOf(journal).at(-1)?.total ?? 0;
-  return fullness(context, journal) >= 1 || noted >= context.databases.spareBytes;
+export function isFull(context: CommandContext, capture: DerivedIndex): boolean {
+  const pendingBytes = context.derivedIndexes.changeRecordsOf(capture).at(-1)?.total ?? 0;
+  return fullness(context, capture) >= 1 || pendingBytes >= context.databases.spareBytes;
 }
 
 /** A feed that refuses writes can stop other users, so its owner must be a writer of the prefix too. */
 export function mayOwn(
   context: CommandContext,
   permissions: Pick<Permissions, "denialOf"> | undefined,
-  journal: Pick<Projection, "name" | "prefixes">,
+  capture: Pick<DerivedIndex, "name" | "prefixes">,
   refuses: boolean,
 ): boolean {
   const keys: readonly KeyAccess[] = [refuses ? "prefix-both" : "prefix", "write"];
   const command = { ...context.find("feed.create")!, keys: { first: 1, last: 2, step: 1 }, rules: { keys } };
-  return permissions?.denialOf(command, [command.name, journal.prefixes[0]!, streamOf(journal)]) === undefined;
+  return permissions?.denialOf(command, [command.name, capture.prefixes[0]!, streamOf(capture)]) === undefined;
 }
 
 /** The permissions that were last found sufficient. A changed user has another object. */
 const permitted = new WeakMap<Feed, object>();
 
 /** Uses no steps, so its cache has no effect on the state. */
-export function isPermitted(context: CommandContext, journal: Projection): boolean {
-  const feed = feedOf(journal);
+export function isPermitted(context: CommandContext, capture: DerivedIndex): boolean {
+  const feed = feedOf(capture);
   const permissions = context.access.permissionsOf(feed.owner);
   if (permissions === undefined || permitted.get(feed) === permissions) return true;
-  if (!mayOwn(context, permissions, journal, feed.refuses)) return false;
+  if (!mayOwn(context, permissions, capture, feed.refuses)) return false;
   permitted.set(feed, permissions);
   return true;
 }

@@ -6,11 +6,11 @@ import {
   type ByteString,
   type Collection,
   type CommandContext,
+  type DerivedIndex,
   DOCUMENT,
   formatDouble,
   type KeyEntry,
   memberOf,
-  type Projection,
   type TreeEdit,
   type TreeEntry,
   Unpacker,
@@ -35,21 +35,21 @@ export class KeyWriter {
   /** The work so far. */
   steps = 0;
   readonly #context: CommandContext;
-  readonly #journal: Projection;
+  readonly #capture: DerivedIndex;
   readonly #key: ByteString;
   /** The command that can take more elements. */
   #open: ByteString[] | undefined;
   #openBytes = 0;
 
-  constructor(context: CommandContext, journal: Projection, key: ByteString) {
+  constructor(context: CommandContext, capture: DerivedIndex, key: ByteString) {
     this.#context = context;
-    this.#journal = journal;
+    this.#capture = capture;
     this.#key = key;
   }
 
   write(command: string, args: readonly ByteString[] = []): void {
     this.#close();
-    this.steps += this.#context.projections.note(this.#journal, [command, this.#key, ...args]);
+    this.steps += this.#context.derivedIndexes.addChangeRecord(this.#capture, [command, this.#key, ...args]);
   }
 
   /** Writes a value, or the elements from a position on. Returns the position at which `stepsMax` was reached; undefined at the end. */
@@ -69,7 +69,7 @@ export class KeyWriter {
   }
 
   expires({ expireAt }: KeyEntry): boolean {
-    return expireAt !== 0 && feedOf(this.#journal).hasExpiries;
+    return expireAt !== 0 && feedOf(this.#capture).hasExpiries;
   }
 
   writeExpiry(entry: KeyEntry): void {
@@ -179,7 +179,7 @@ export class KeyWriter {
     else if (type === "zset") this.#add(ADD.zset, formatDouble(readScore(value)), memberOf(key));
     else if (type === "hash") {
       this.#add(ADD.hash, memberOf(key), value);
-      const at = feedOf(this.#journal).hasExpiries ? (expiries?.get(key) ?? 0) : 0;
+      const at = feedOf(this.#capture).hasExpiries ? (expiries?.get(key) ?? 0) : 0;
       if (at !== 0) this.write("HPEXPIREAT", [this.#unixTime(at), "FIELDS", "1", memberOf(key)]);
     } else {
       const args = [formatId(key)];
@@ -199,7 +199,7 @@ export class KeyWriter {
   }
 
   #close(): void {
-    if (this.#open !== undefined) this.steps += this.#context.projections.note(this.#journal, this.#open);
+    if (this.#open !== undefined) this.steps += this.#context.derivedIndexes.addChangeRecord(this.#capture, this.#open);
     this.#open = undefined;
     this.#openBytes = 0;
   }

@@ -1,19 +1,19 @@
-// The hooks of feeds. A change leaves notes inside its command, so undo and budgets cover them. The end of the commit appends all
-// notes to the stream, so the stream is opened and saved once for many writes.
+// The hooks of feeds. A command emits the change records of its writes, so undo and budgets cover them. The end of the commit appends all
+// of them to the stream, so the stream is opened and saved once for many writes.
 //
 // While the existing keys are copied, a change of a key that the copy has not reached is not recorded: the copy will contain it.
 //
-// A feed that trims is a passive journal. If a change exceeds its limits, it defers the key: later commits copy that key in the same way.
+// A feed that trims is a passive capture. If a change exceeds its limits, it defers the key: later commits copy that key in the same way.
 import {
   type ByteString,
+  type CaptureChange,
+  type CaptureCounts,
+  type CaptureHooks,
+  type ChangeRecord,
   type CommandContext,
-  type JournalChange,
-  type JournalCounts,
-  type JournalHooks,
+  type DerivedIndex,
   keyBytes,
   memberKey,
-  type Note,
-  type Projection,
   type ScheduledWork,
   u48,
 } from "@quorate/machine";
@@ -23,7 +23,7 @@ import { errors } from "../errors.ts";
 import {
   bytesMaxOf,
   type Copy,
-  currentJournal,
+  currentCapture,
   type Feed,
   feedOf,
   fullness,
@@ -53,34 +53,34 @@ const SHRINK_BYTES_MAX = 4 * 1024 * 1024;
 const START: Copy = { next: u48(0), part: undefined };
 
 const mark = (
-  { projections }: CommandContext,
-  journal: Projection,
+  { derivedIndexes }: CommandContext,
+  capture: DerivedIndex,
   name: string,
   ...args: readonly ByteString[]
-): number => projections.note(journal, [name, journal.prefixes[0]!, ...args]);
+): number => derivedIndexes.addChangeRecord(capture, [name, capture.prefixes[0]!, ...args]);
 
 /** Stops a feed whose owner has lost a permission. */
-function isRunning(context: CommandContext, journal: Projection): boolean {
-  if (feedOf(journal).stop !== "") return false;
-  if (isPermitted(context, journal)) return true;
-  updateFeed(context, journal, { stop: "permission" });
-  mark(context, journal, STOP, "permission");
+function isRunning(context: CommandContext, capture: DerivedIndex): boolean {
+  if (feedOf(capture).stop !== "") return false;
+  if (isPermitted(context, capture)) return true;
+  updateFeed(context, capture, { stop: "permission" });
+  mark(context, capture, STOP, "permission");
   return false;
 }
 
 /** Starts the copy of the existing keys. The command copies the first ones, so the feed of a small database is ready at once. */
-export function reset(context: CommandContext, journal: Projection, copies = true): number {
-  const { meter, projections } = context;
-  updateFeed(context, journal, { copy: START, deferred: NONE_DEFERRED, replacesStream: true });
-  let steps = mark(context, journal, RESET);
+export function reset(context: CommandContext, capture: DerivedIndex, copies = true): number {
+  const { meter, derivedIndexes } = context;
+  updateFeed(context, capture, { copy: START, deferred: NONE_DEFERRED, replacesStream: true });
+  let steps = mark(context, capture, RESET);
   if (copies)
     steps += copyKeys(
       context,
-      currentJournal(context, journal),
+      currentCapture(context, capture),
       Math.min(TURN_STEPS, meter.stepsLeft / 4),
       SMALL_KEY_BYTES,
     );
-  if (feedOf(currentJournal(context, journal)).copy !== undefined) projections.wake(journal);
+  if (feedOf(currentCapture(context, capture)).copy !== undefined) derivedIndexes.wake(capture);
   return steps;
 }
 
@@ -94,57 +94,58 @@ function recordedOf({ copy, deferred }: Feed, key: ByteString): boolean | ByteSt
 }
 
 /** For a key that is recorded in part. */
-function movePart(context: CommandContext, journal: Projection, key: ByteString, part: ByteString | undefined): void {
-  const { copy, deferred } = feedOf(journal);
+function movePart(context: CommandContext, capture: DerivedIndex, key: ByteString, part: ByteString | undefined): void {
+  const { copy, deferred } = feedOf(capture);
   updateFeed(
     context,
-    journal,
+    capture,
     key === deferred.keys[0] ? { deferred: { ...deferred, part } } : { copy: { ...copy!, part } },
   );
 }
 
-function onChange(context: CommandContext, journal: Projection, change: JournalChange | undefined): number {
+function onChange(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number {
   if (change === undefined) {
     // A transaction can flush many times.
     const isReset =
-      context.projections.notesOf(journal).at(-1)?.words[0] === RESET && feedOf(journal).copy?.next === START.next;
-    return !isReset && isRunning(context, journal) ? reset(context, journal) : 0;
+      context.derivedIndexes.changeRecordsOf(capture).at(-1)?.words[0] === RESET &&
+      feedOf(capture).copy?.next === START.next;
+    return !isReset && isRunning(context, capture) ? reset(context, capture) : 0;
   }
   const { key, before, entry, kind } = change;
-  if (isBookkeeping(key) || !(isRecorded(before) || isRecorded(entry)) || !isRunning(context, journal)) return 0;
-  const feed = feedOf(journal);
-  const writer = new KeyWriter(context, journal, key);
-  const isRefused = feed.refuses && entry !== undefined && kind !== "fields" && isFull(context, journal);
+  if (isBookkeeping(key) || !(isRecorded(before) || isRecorded(entry)) || !isRunning(context, capture)) return 0;
+  const feed = feedOf(capture);
+  const writer = new KeyWriter(context, capture, key);
+  const isRefused = feed.refuses && entry !== undefined && kind !== "fields" && isFull(context, capture);
   const recorded = recordedOf(feed, key);
   if (recorded === true) writeChange(writer, change);
   else if (recorded !== false) {
     const part = writePartialChange(writer, change, recorded);
-    if (part !== recorded) movePart(context, journal, key, part);
+    if (part !== recorded) movePart(context, capture, key, part);
   }
-  if (isRefused && writer.steps > 0 && change.isOfCommand) throw errors.feedFull(journal.name);
+  if (isRefused && writer.steps > 0 && change.isOfCommand) throw errors.feedFull(capture.name);
   return writer.steps;
 }
 
-function onOverflow(context: CommandContext, journal: Projection, change: JournalChange | undefined): number {
-  if (!isRunning(context, journal)) return 0;
-  if (change === undefined) return reset(context, journal, false);
-  const [feed, { key }] = [feedOf(journal), change];
-  const writer = new KeyWriter(context, journal, key);
-  if (recordedOf(feed, key) !== true) movePart(context, journal, key, undefined);
+function onOverflow(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number {
+  if (!isRunning(context, capture)) return 0;
+  if (change === undefined) return reset(context, capture, false);
+  const [feed, { key }] = [feedOf(capture), change];
+  const writer = new KeyWriter(context, capture, key);
+  if (recordedOf(feed, key) !== true) movePart(context, capture, key, undefined);
   else {
     const keys = [...feed.deferred.keys, key];
     if (keys.reduce((bytes, { length }) => bytes + length + DEFERRED_KEY_BYTES, 0) > DEFERRED_BYTES_MAX)
-      return reset(context, journal, false);
-    updateFeed(context, journal, { deferred: { ...feed.deferred, keys } });
-    context.projections.wake(journal);
+      return reset(context, capture, false);
+    updateFeed(context, capture, { deferred: { ...feed.deferred, keys } });
+    context.derivedIndexes.wake(capture);
     // After a RESET, readers know that keys are missing.
-    if (feed.copy === undefined) writer.steps += mark(context, journal, DEFER, key);
+    if (feed.copy === undefined) writer.steps += mark(context, capture, DEFER, key);
   }
   writer.write("DEL");
   return writer.steps;
 }
 
-function writeChange(writer: KeyWriter, { before, entry, edits, event, kind }: JournalChange): void {
+function writeChange(writer: KeyWriter, { before, entry, edits, event, kind }: CaptureChange): void {
   if (!isRecorded(entry)) {
     writer.write("DEL");
     return;
@@ -166,7 +167,7 @@ function writeChange(writer: KeyWriter, { before, entry, edits, event, kind }: J
 /** Returns the position of the copy in the key; undefined if the copy has to start the key again. */
 function writePartialChange(
   writer: KeyWriter,
-  { entry, edits, event }: JournalChange,
+  { entry, edits, event }: CaptureChange,
   part: ByteString,
 ): ByteString | undefined {
   if (entry !== undefined && edits !== undefined && event !== "xsetid" && writer.canWrite(entry, edits, true))
@@ -176,12 +177,12 @@ function writePartialChange(
 }
 
 /** Copies keys until the steps are used, the stream has no room, or a key is larger than `bytesMax`. Returns the steps. */
-function copyKeys(context: CommandContext, journal: Projection, stepsMax: number, bytesMax = Infinity): number {
-  const start = feedOf(journal).copy!;
-  const capacity = bytesMaxOf(context, journal);
+function copyKeys(context: CommandContext, capture: DerivedIndex, stepsMax: number, bytesMax = Infinity): number {
+  const start = feedOf(capture).copy!;
+  const capacity = bytesMaxOf(context, capture);
   let steps = 0;
   const pause = (copy: Copy): number => {
-    updateFeed(context, journal, { copy });
+    updateFeed(context, capture, { copy });
     return steps;
   };
   for (let position = start.next, isFirst = true; ; isFirst = false) {
@@ -190,11 +191,11 @@ function copyKeys(context: CommandContext, journal: Projection, stepsMax: number
     if (!isFirst) steps += KEY_STEPS * SCANNED_KEYS;
     for (const [key, entry] of page.keys) {
       const next = memberKey(key);
-      if (!key.startsWith(journal.prefixes[0]!) || isBookkeeping(key) || !isRecorded(entry)) continue;
+      if (!key.startsWith(capture.prefixes[0]!) || isBookkeeping(key) || !isRecorded(entry)) continue;
       const from = next === start.next ? start.part : undefined;
-      if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || fullness(context, journal, capacity) >= COPY_SHARE)
+      if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || fullness(context, capture, capacity) >= COPY_SHARE)
         return pause({ next, part: from });
-      const writer = new KeyWriter(context, journal, key);
+      const writer = new KeyWriter(context, capture, key);
       const part = writer.writeWhole(entry, from, stepsMax - steps);
       steps += writer.steps;
       if (part !== undefined) return pause({ next, part });
@@ -203,58 +204,63 @@ function copyKeys(context: CommandContext, journal: Projection, stepsMax: number
     position = page.next;
     if (steps >= stepsMax) return pause({ next: position, part: undefined });
   }
-  updateFeed(context, journal, { copy: undefined });
-  return steps + mark(context, journal, READY);
+  updateFeed(context, capture, { copy: undefined });
+  return steps + mark(context, capture, READY);
 }
 
 /** Copies the first deferred key, or a part of it. Returns the steps. */
-function copyDeferred(context: CommandContext, journal: Projection, stepsMax: number): number {
-  const [key = "", ...others] = feedOf(journal).deferred.keys;
+function copyDeferred(context: CommandContext, capture: DerivedIndex, stepsMax: number): number {
+  const [key = "", ...others] = feedOf(capture).deferred.keys;
   // If the key has expired, this changes the feed.
   const entry = context.keys.read(key);
-  const { copy, deferred } = feedOf(currentJournal(context, journal));
-  const writer = new KeyWriter(context, journal, key);
+  const { copy, deferred } = feedOf(currentCapture(context, capture));
+  const writer = new KeyWriter(context, capture, key);
   const part = isRecorded(entry) ? writer.writeWhole(entry, deferred.part, stepsMax) : undefined;
-  updateFeed(context, journal, { deferred: { keys: part === undefined ? others : deferred.keys, part } });
+  updateFeed(context, capture, { deferred: { keys: part === undefined ? others : deferred.keys, part } });
   const isReady = part === undefined && others.length === 0 && copy === undefined;
-  return writer.steps + (isReady ? mark(context, journal, READY) : 0);
+  return writer.steps + (isReady ? mark(context, capture, READY) : 0);
 }
 
 /** The member that has created the feed pays for the copy. Deferred keys do not wait for space in the stream, as no change does. */
-function nextWork(context: CommandContext, journal: Projection): ScheduledWork | undefined {
-  const { copy, deferred, payer, refuses } = feedOf(journal);
+function nextWork(context: CommandContext, capture: DerivedIndex): ScheduledWork | undefined {
+  const { copy, deferred, payer, refuses } = feedOf(capture);
   const hasDeferred = deferred.keys.length > 0;
-  if ((copy === undefined && !hasDeferred) || !isRunning(context, journal)) return undefined;
+  if ((copy === undefined && !hasDeferred) || !isRunning(context, capture)) return undefined;
   return {
     payer,
     // The entries of a feed that trims do not count as data.
     addsData: refuses,
-    isPaused: !hasDeferred && fullness(context, journal) >= COPY_SHARE,
+    isPaused: !hasDeferred && fullness(context, capture) >= COPY_SHARE,
     run: ({ stepsMax }) =>
       KEY_STEPS * SCANNED_KEYS +
-      (hasDeferred ? copyDeferred : copyKeys)(context, journal, Math.min(stepsMax, TURN_STEPS)),
+      (hasDeferred ? copyDeferred : copyKeys)(context, capture, Math.min(stepsMax, TURN_STEPS)),
   };
 }
 
-function onNotes(context: CommandContext, journal: Projection, notes: readonly Note[], next: Note | undefined): void {
+function onChangeRecords(
+  context: CommandContext,
+  capture: DerivedIndex,
+  changeRecords: readonly ChangeRecord[],
+  next: ChangeRecord | undefined,
+): void {
   const { keys } = context;
-  const [feed, key] = [feedOf(journal), streamOf(journal)];
+  const [feed, key] = [feedOf(capture), streamOf(capture)];
   if (feed.stop === "stream-changed") return;
   const entry = keys.read(key);
   const found = entry?.type === "stream" ? keys.open(entry) : undefined;
   const lastId = found && new Stream(found, context.meter).lastId;
   const isOwn = lastId === LOWEST_ID || lastId === idOf(feed.time, feed.count);
   if (entry !== undefined && !isOwn && !feed.replacesStream) {
-    updateFeed(context, journal, { stop: "stream-changed" });
+    updateFeed(context, capture, { stop: "stream-changed" });
     return;
   }
   const collection = isOwn ? found! : keys.newCollection("stream");
   const stream = new Stream(collection, context.meter);
-  const [bytesBefore, bytesMax] = [stream.bytes, bytesMaxOf(context, journal)];
+  const [bytesBefore, bytesMax] = [stream.bytes, bytesMaxOf(context, capture)];
   const time = Math.max(feed.time, unixTimeOf(context, context.time));
   let { count, lastReset } = feed;
-  for (let at = 0; at < notes.length; at++) {
-    const { transaction, words } = notes[at]!;
+  for (let at = 0; at < changeRecords.length; at++) {
+    const { transaction, words } = changeRecords[at]!;
     // The copy would wait for room that entries take which it makes unnecessary.
     if (
       words[0] === RESET &&
@@ -262,24 +268,27 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
       Math.max(stream.length / feed.lengthMax, stream.bytes / bytesMax) >= COPY_SHARE
     )
       stream.trim(stream.length);
-    stream.append(idOf(time, ++count), entryFields(words, (notes[at + 1] ?? next)?.transaction !== transaction));
+    stream.append(
+      idOf(time, ++count),
+      entryFields(words, (changeRecords[at + 1] ?? next)?.transaction !== transaction),
+    );
     if (words[0] === RESET) lastReset = `${time}-${count}`;
   }
   if (!feed.refuses) {
-    const capacity = Math.max(context.projections.outputBytesMax(journal), bytesBefore - SHRINK_BYTES_MAX);
+    const capacity = Math.max(context.derivedIndexes.outputBytesMax(capture), bytesBefore - SHRINK_BYTES_MAX);
     // The last entry may exceed only the feed's own limit.
     stream.trimWhile(
       (length, bytes) => length > feed.lengthMax || bytes > capacity || (length > 1 && bytes > feed.bytesMax),
     );
   }
   stream.save(context, key, "xadd");
-  context.projections.exempt(journal, stream.bytes);
-  updateFeed(context, journal, { time, count, lastReset, replacesStream: false });
+  context.derivedIndexes.exempt(capture, stream.bytes);
+  updateFeed(context, capture, { time, count, lastReset, replacesStream: false });
 }
 
-function countsOf(journal: Projection): JournalCounts {
-  const { count, stop } = feedOf(journal);
-  return { notes: count, isStopped: stop !== "" };
+function countsOf(capture: DerivedIndex): CaptureCounts {
+  const { count, stop } = feedOf(capture);
+  return { changeRecords: count, isStopped: stop !== "" };
 }
 
-export const feedHooks: JournalHooks = { onChange, onOverflow, nextWork, onNotes, countsOf };
+export const feedHooks: CaptureHooks = { onChange, onOverflow, nextWork, onChangeRecords, countsOf };

@@ -3,11 +3,11 @@
 import {
   type ByteString,
   type CommandContext,
+  type DerivedIndex,
   type KeyEntry,
   keyBytes,
   memberKey,
   NO_MEMBER,
-  type Projection,
   type ScheduledWork,
   type Turn,
   u48,
@@ -25,7 +25,7 @@ function scanSlice(
   stepsMax: number,
   add: (key: ByteString, entry: KeyEntry) => number | undefined,
 ): number {
-  const { prefixes, type } = index.projection;
+  const { prefixes, type } = index.derivedIndex;
   let steps = 0;
   const stopAt = (unscanned: ByteString | undefined): number => {
     index.status = { ...index.status, unscanned };
@@ -47,17 +47,17 @@ function scanSlice(
 }
 
 /** The command adds the first keys itself, so the next command finds all keys of a small database. */
-export function beginBuild({ author, meter, projections }: CommandContext, index: SearchIndex): void {
+export function beginBuild({ author, meter, derivedIndexes }: CommandContext, index: SearchIndex): void {
   index.status = { ...index.status, unscanned: u48(0), builder: author + 1 };
-  scanSlice(index, Math.min(projections.stepsPerCommit, meter.stepsLeft) / 4, (key, entry) =>
+  scanSlice(index, Math.min(derivedIndexes.stepsPerCommit, meter.stepsLeft) / 4, (key, entry) =>
     keyBytes(key, entry) > SMALL_KEY_BYTES ? undefined : index.update(key, entry),
   );
-  if (index.status.unscanned !== undefined) projections.wake(index.projection);
+  if (index.status.unscanned !== undefined) derivedIndexes.wake(index.derivedIndex);
 }
 
 /** The member of the command that began a scan pays for that scan. */
-export function nextWork(context: CommandContext, projection: Projection): ScheduledWork | undefined {
-  const index = new SearchIndex(context, projection);
+export function nextWork(context: CommandContext, derivedIndex: DerivedIndex): ScheduledWork | undefined {
+  const index = new SearchIndex(context, derivedIndex);
   const { removedDocument } = index;
   if (removedDocument !== undefined) return { run: () => index.purge(removedDocument) };
   const { staleKey } = index;
@@ -75,6 +75,6 @@ export function nextWork(context: CommandContext, projection: Projection): Sched
 /** A key that needs more than a command may use counts as a failure. */
 function add(turn: Turn, index: SearchIndex, key: ByteString, entry: KeyEntry | undefined): number {
   // After an exception, the records of `index` would have counted bytes that are undone.
-  const { isDone, steps } = turn.attempt(() => new SearchIndex(index.context, index.projection).update(key, entry));
+  const { isDone, steps } = turn.attempt(() => new SearchIndex(index.context, index.derivedIndex).update(key, entry));
   return steps + (isDone ? 0 : index.update(key, entry, true));
 }

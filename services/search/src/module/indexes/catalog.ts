@@ -1,23 +1,23 @@
 // Finds indexes by name, and decides which of their keys a user may see.
-import type { ByteString, CommandContext, KeyAccess, Projection } from "@quorate/machine";
+import type { ByteString, CommandContext, DerivedIndex, KeyAccess } from "@quorate/machine";
 import { errors, excerpt } from "../errors.ts";
 import { SearchIndex } from "./search-index.ts";
 
 export const MODULE = { name: "search" } as const;
 
-export const projectionsOf = ({ projections }: CommandContext): readonly Projection[] =>
-  projections.all.filter(({ module }) => module === MODULE.name);
+export const derivedIndexesOf = ({ derivedIndexes }: CommandContext): readonly DerivedIndex[] =>
+  derivedIndexes.all.filter(({ module }) => module === MODULE.name);
 
 export function indexNamed(context: CommandContext, name: ByteString): SearchIndex | undefined {
-  const all = projectionsOf(context);
+  const all = derivedIndexesOf(context);
   context.meter.step(all.length >>> 4);
-  const projection = all.find((each) => each.name === name);
-  return projection && new SearchIndex(context, projection);
+  const derivedIndex = all.find((each) => each.name === name);
+  return derivedIndex && new SearchIndex(context, derivedIndex);
 }
 
 export const indexWithAlias = (context: CommandContext, alias: ByteString): SearchIndex | undefined =>
-  projectionsOf(context)
-    .map((projection) => new SearchIndex(context, projection))
+  derivedIndexesOf(context)
+    .map((derivedIndex) => new SearchIndex(context, derivedIndex))
     .find(({ aliases }) => aliases.includes(alias));
 
 export function existingIndex(context: CommandContext, name: ByteString): SearchIndex {
@@ -48,7 +48,7 @@ export function readFilter(
 export function checkPrefixes(
   context: CommandContext,
   command: string,
-  { name, prefixes, type }: Pick<Projection, "name" | "prefixes" | "type">,
+  { name, prefixes, type }: Pick<DerivedIndex, "name" | "prefixes" | "type">,
 ): void {
   const writer = type === "hash" ? "HSET" : "JSON.SET";
   const tests = [keyTest(context, command, name, "prefix"), keyTest(context, writer, name, "prefix-both")];

@@ -17,11 +17,11 @@ import { Options } from "../options.ts";
 import { beginBuild } from "./build.ts";
 import {
   checkPrefixes,
+  derivedIndexesOf,
   existingIndex,
   indexNamed,
   indexWithAlias,
   MODULE,
-  projectionsOf,
   readFilter,
 } from "./catalog.ts";
 import { describeIndex } from "./info.ts";
@@ -50,8 +50,8 @@ function create(context: CommandContext, args: Arguments): Reply {
   const type = isJson ? DOCUMENT : "hash";
   checkPrefixes(context, "FT.CREATE", { name, prefixes, type });
   if ((indexNamed(context, name) ?? indexWithAlias(context, name)) !== undefined) throw errors.indexExists();
-  if (projectionsOf(context).length >= INDEXES_MAX) throw errors.tooManyIndexes(INDEXES_MAX);
-  const index = new SearchIndex(context, context.projections.create({ module: MODULE.name, name, type, prefixes }));
+  if (derivedIndexesOf(context).length >= INDEXES_MAX) throw errors.tooManyIndexes(INDEXES_MAX);
+  const index = new SearchIndex(context, context.derivedIndexes.create({ module: MODULE.name, name, type, prefixes }));
   index.definition = args;
   if (!flags.includes("SKIPINITIALSCAN")) beginBuild(context, index);
   return OK;
@@ -59,7 +59,7 @@ function create(context: CommandContext, args: Arguments): Reply {
 
 function indexToChange(context: CommandContext, command: string, name: ByteString): SearchIndex {
   const index = existingIndex(context, name);
-  checkPrefixes(context, command, index.projection);
+  checkPrefixes(context, command, index.derivedIndex);
   return index;
 }
 
@@ -88,7 +88,7 @@ function drop(context: CommandContext, args: Arguments): Reply {
   const options = new Options(args, 1);
   const deletesKeys = !options.isDone && options.oneOf(["DD"]) === "DD";
   options.expectEnd();
-  context.projections.drop(index.projection);
+  context.derivedIndexes.drop(index.derivedIndex);
   if (!deletesKeys) return OK;
   for (const key of index.keys()) {
     context.check(["DEL", key]);
@@ -100,7 +100,7 @@ function drop(context: CommandContext, args: Arguments): Reply {
 function removeAlias(context: CommandContext, command: string, alias: ByteString): boolean {
   const index = indexWithAlias(context, alias);
   if (index === undefined) return false;
-  checkPrefixes(context, command, index.projection);
+  checkPrefixes(context, command, index.derivedIndex);
   index.aliases = index.aliases.filter((each) => each !== alias);
   return true;
 }
@@ -151,7 +151,7 @@ export const indexCommands: readonly CommandDefinition[] = [
     keys: NO_KEYS,
     summary: "Returns the names of the indexes of the database, the oldest first.",
     examples: [CREATE_BOOKS, ["FT._LIST", '1) "books"']],
-    run: (context) => array(projectionsOf(context).map(({ name }) => bulk(name))),
+    run: (context) => array(derivedIndexesOf(context).map(({ name }) => bulk(name))),
   }),
   define({
     ...QUERY,

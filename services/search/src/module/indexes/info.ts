@@ -49,7 +49,7 @@ function failureIn(payload: ByteString): { readonly key: ByteString; readonly er
 
 export function describeIndex(index: SearchIndex, mayRead: (key: ByteString) => boolean = () => true): Reply {
   const expired = index.expired().size;
-  const { schema, status, projection } = index;
+  const { schema, status, derivedIndex } = index;
   const failures: Reply[] = [];
   let read = 0;
   index.lists.visit(LIST.failures, undefined, ({ payload }) => {
@@ -61,7 +61,7 @@ export function describeIndex(index: SearchIndex, mayRead: (key: ByteString) => 
   const shown = last !== undefined && mayRead(last.key) ? last : { key: "N/A", error: "N/A" };
   const special = [...schema.special].map(([option, { identifier }]) => [option.toLowerCase(), bulk(identifier)]);
   return mapOf({
-    index_name: bulk(projection.name),
+    index_name: bulk(derivedIndex.name),
     index_options: bulks(schema.flags),
     index_definition: mapOf({
       key_type: bulk(schema.isJson ? "JSON" : "HASH"),

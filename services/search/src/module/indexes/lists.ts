@@ -7,7 +7,7 @@
 import {
   afterPrefix,
   type ByteString,
-  type ProjectionRecords,
+  type DerivedIndexRecords,
   pagesOf,
   readU48,
   sized,
@@ -72,10 +72,10 @@ interface Head {
 const chunksOf = (name: ByteString): ByteString => `c${sized(name)}`;
 
 export class Lists {
-  readonly #records: ProjectionRecords;
+  readonly #records: DerivedIndexRecords;
   readonly #steps: Steps;
 
-  constructor(records: ProjectionRecords, steps: Steps) {
+  constructor(records: DerivedIndexRecords, steps: Steps) {
     this.#records = records;
     this.#steps = steps;
   }

@@ -1,4 +1,4 @@
-// One index: a projection of the kernel with these records, and those of lists.ts.
+// One index: a derived index of the kernel with these records, and those of lists.ts.
 //
 //   a              the aliases
 //   d              the arguments that define the index
@@ -13,11 +13,11 @@ import {
   ByteMap,
   type ByteString,
   type CommandContext,
+  type DerivedIndex,
+  type DerivedIndexRecords,
   type Entry,
+  type IndexedChange,
   type KeyEntry,
-  type ProjectedChange,
-  type Projection,
-  type ProjectionRecords,
   packList,
   pagesOf,
   readU48,
@@ -63,15 +63,15 @@ let cachedBytes = 0;
 
 export class SearchIndex {
   readonly context: CommandContext;
-  readonly projection: Projection;
+  readonly derivedIndex: DerivedIndex;
   readonly lists: Lists;
-  readonly #records: ProjectionRecords;
+  readonly #records: DerivedIndexRecords;
   #schema: Schema | undefined;
 
-  constructor(context: CommandContext, projection: Projection) {
+  constructor(context: CommandContext, derivedIndex: DerivedIndex) {
     this.context = context;
-    this.projection = projection;
-    this.#records = context.projections.open(projection);
+    this.derivedIndex = derivedIndex;
+    this.#records = context.derivedIndexes.open(derivedIndex);
     this.lists = new Lists(this.#records, context.meter);
   }
 
@@ -130,11 +130,11 @@ export class SearchIndex {
   }
 
   /** Returns the work in steps. Only new content can take more than the change allows, so each key can expire and be removed. */
-  follow({ key, entry, kind, stepsMax }: ProjectedChange): number {
+  follow({ key, entry, kind, stepsMax }: IndexedChange): number {
     if (entry === undefined) return this.#remove(key, stepsMax);
     if (kind === "content") return this.update(key, entry);
     const before = this.#document(key);
-    if (kind === "fields") this.context.projections.wake(this.projection);
+    if (kind === "fields") this.context.derivedIndexes.wake(this.derivedIndex);
     else if (before !== undefined) this.#setDocument(key, before, { ...before, expireAt: entry.expireAt });
     return ENTRY_STEPS;
   }
@@ -165,7 +165,7 @@ export class SearchIndex {
     if (before.kind !== "indexed" || before.removalSteps <= stepsMax)
       return Math.max(before.removalSteps, this.#setEntries(before.id, before, undefined));
     this.#save(`x${u48(0)}${u48(before.id)}`, varint(before.length));
-    this.context.projections.wake(this.projection);
+    this.context.derivedIndexes.wake(this.derivedIndex);
     return ENTRY_STEPS;
   }
 
