@@ -60,6 +60,18 @@ function withDeadlines(onDeadline?: (context: CommandContext, id: string) => voi
 }
 
 describe("the records of a module", () => {
+  it("charge for the bytes of a large record that is deleted", () => {
+    const steps: number[] = [];
+    const endCommit = (context: CommandContext): void => {
+      const { stepsLeft } = context.meter;
+      context.records({ name: "a" }).delete("k");
+      steps.push(stepsLeft - context.meter.stepsLeft);
+    };
+    const driver = new Driver({ modules: [notes("a", { endCommit })] });
+    for (const bytes of [1, 128_000]) driver.run("a.put", "k", "v".repeat(bytes));
+    expect(steps[1]! - steps[0]!).toBe(1000);
+  });
+
   it("are invisible to a module whose name is a prefix of its name", () => {
     const driver = new Driver({ modules: [notes("a"), notes("ab")] });
     driver.commit([

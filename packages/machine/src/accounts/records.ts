@@ -5,7 +5,7 @@ import type { Range } from "../base/byte-tree.ts";
 import type { MachineConfig } from "../base/config.ts";
 import { tenantOf } from "../base/database-names.ts";
 import { errors } from "../base/errors.ts";
-import { endOf } from "../base/layout.ts";
+import { endOf, SMALL_RECORD_BYTES } from "../base/layout.ts";
 import { sized, Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Entry, StoreReader } from "../store/store.ts";
@@ -123,9 +123,11 @@ export class Records implements StoreReader {
   }
 
   delete(key: ByteString): void {
-    const { batch, usage } = this.#parts;
+    const { batch, budget, usage } = this.#parts;
     const storeKey = this.#prefix + key;
     const before = batch.peek(storeKey);
+    // The digest needs the hash of the deleted record.
+    if (before !== undefined && before.length > SMALL_RECORD_BYTES) budget.chargeScan(before.length);
     batch.delete(storeKey);
     if (before !== undefined) countRecord(usage, storeKey, before, -1);
   }

@@ -238,7 +238,6 @@ export class Store {
       if (replaced !== "") this.#history.delete(this.#versionsOf(key) + replaced);
       if (isDeletion && this.#head(key)?.position === position) this.records.delete(`${this.prefix}k${key}`);
       else if (isDeletion) this.#history.delete(this.#versionsOf(key) + position);
-      this.context.meter.chargeScan(replacedBytes);
       items += 1 + Math.floor(replacedBytes / BYTES_PER_ITEM);
     }
     state.oldest = state.floor;
