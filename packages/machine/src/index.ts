@@ -1,5 +1,6 @@
 export { type Owner, packOwner, unpackOwner } from "./access/owners.ts";
 export { type Denial, denialReply, Permissions } from "./access/permissions.ts";
+export { SYSTEM, userNameOf } from "./access/principals.ts";
 export { ruleCategories } from "./access/rule-facts.ts";
 export { ALL_CHANNELS_RULE, ALL_KEYS_RULE, ruleNamesIn, type Selector, selectorOf } from "./access/rules.ts";
 export { STEP_LIMIT_MIN } from "./access/step-limits.ts";
@@ -7,17 +8,17 @@ export type { User } from "./access/user.ts";
 export { DEFAULT_USER, OPEN as OPEN_USER, SHA256 } from "./access/user-rules.ts";
 export { USER_NAME } from "./access/users.ts";
 export {
-  Budget,
   COMPILED_BYTES_MAX,
   COMPILED_MAX,
+  type Meter,
   SCRIPT_BYTES_MAX,
+  SHA1_BYTES_PER_STEP,
   SIGNATURE_STEPS,
   STEP_LIMIT_MAX,
 } from "./accounts/budget.ts";
 export type { Deadline } from "./accounts/deadlines.ts";
-export type { Projection } from "./accounts/meta.ts";
+export type { DerivedIndex } from "./accounts/meta.ts";
 export { POSTPONED, RESUME } from "./accounts/postponed.ts";
-export type { Records } from "./accounts/records.ts";
 export { NO_USER, type OwnerId } from "./accounts/usage.ts";
 export {
   defineModule,
@@ -72,6 +73,7 @@ export {
   FIRST_KEY,
   type KeyAccess,
   type KeySpec,
+  type KnownCommand,
   keysOf,
   type Message,
   NESTING_MAX,
@@ -141,48 +143,43 @@ export { sha1 } from "./base/sha1.ts";
 export { heldBytes, payloadBytes } from "./base/sizes.ts";
 export { BUILT_IN_MODULES, commandTable } from "./built-in.ts";
 export { checkFirstUsers } from "./check-first-users.ts";
-export { NO_MEMBER } from "./cluster/allowances.ts";
 export { commonLevel, type LevelRecord, supportOf } from "./cluster/levels.ts";
 export type { Cluster, Invitation, Learner, Roster } from "./cluster/members.ts";
 export { presentObservers } from "./cluster/members.ts";
+export { NO_MEMBER } from "./cluster/rate-limits.ts";
 export { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./features/audit/attempts.ts";
 export { REPORT_REFUSAL } from "./features/audit/audited-commands.ts";
 export { compileRules, type KeyTest } from "./features/audit/rules.ts";
 export { isLease } from "./features/locks/leases.ts";
 export { checkJoin } from "./features/members/commands.ts";
-export { removeObserver } from "./features/members/observers.ts";
-export { prepareDigester, putObserver, seatMembers } from "./features/members/selection.ts";
 export { PART } from "./features/parts/commands.ts";
 export { PARTS_MAX } from "./features/parts/parts.ts";
-export { Scripts } from "./features/scripts/scripts.ts";
 export { type UserChange, userChanges } from "./features/users/commands.ts";
-export { mayEnterByzantineMode } from "./features/users/trust.ts";
-export { isApprovedBy } from "./features/votes/authority.ts";
 export { ballotMessage } from "./features/votes/signature.ts";
 export type { Collection } from "./keys/collection.ts";
 export { CountedIndex, filtered, isBulk, isLargePart, type TreeEdit, type TreeEntry } from "./keys/counted-index.ts";
-export { spareBytes } from "./keys/eviction.ts";
+export type { LocatedDerivedIndex } from "./keys/databases.ts";
+export type { CaptureChange, ChangeRecord, DerivedIndexRecords, IndexedChange } from "./keys/derived-indexes.ts";
 export { DOCUMENT, type KeyEntry } from "./keys/headers.ts";
-export { EVICTION_POLICIES, recentUses, useOrder } from "./keys/key-uses.ts";
-export { EXPIRE_AT_MAX, Keyspace, keyBytes } from "./keys/keyspace.ts";
-export type { JournalChange, Note, ProjectedChange, ProjectionRecords } from "./keys/projections.ts";
-export { type Census, createMachine, type Machine, type MachineOptions } from "./machine.ts";
+export { EVICTION_POLICIES, recentUses } from "./keys/key-uses.ts";
+export { EXPIRE_AT_MAX, keyBytes } from "./keys/keyspace.ts";
+export { createMachine, type Machine, type MachineOptions, type Stats } from "./machine.ts";
 export { piecesFrom, type Restoration, restoreAsNew, SnapshotError } from "./machine-snapshot.ts";
+export type { CommandContext, HostKeys, HostRecords, UnpaidWork } from "./run/host.ts";
+export type { CommandTable, TableEntry } from "./run/kernel-context.ts";
 export type {
-  CommandContext,
+  CaptureCounts,
+  CaptureHooks,
   CommandDefinition,
   CommandFamily,
-  CommandTable,
   DeadlineKind,
-  JournalCounts,
-  JournalHooks,
   Module,
   RecordKind,
-  TableEntry,
+  ScheduledWork,
+  Turn,
 } from "./run/module.ts";
 export type { WorkObserver } from "./run/runner.ts";
-export { commandsWithin, type InnerCommand, mayGrow, mayGrowJournals } from "./run/table.ts";
-export { type LocatedProjection, projectionsWhere } from "./run/upkeep.ts";
+export { commandsWithin, type InnerCommand, mayGrow, mayGrowCaptures } from "./run/table.ts";
 export { Batch } from "./store/batch.ts";
 export { cryptographicDigester } from "./store/cryptographic-digester.ts";
 export { type ContentHash, type Digester, fastDigester } from "./store/digester.ts";

@@ -1,7 +1,7 @@
 // The state machine of the log. It applies commits, answers queries, and creates and restores snapshots. It is
 // deterministic: equal commits give equal replies, states and digests on all replicas.
 //
-// A commit first runs due deadlines, then its commands, then its upkeep. Each is a unit of work (run/pipeline.ts). A failed unit is undone
+// A commit first runs due deadlines, then its commands, then its background work. Each is a unit of work (run/pipeline.ts). A failed unit is undone
 // without effect on the others. Changes go to the store in batches, each with the commit index and the digests. When the
 // machine is opened again, the log has to supply the commits after the store's index.
 
@@ -25,6 +25,7 @@ import {
   type Millis,
   type SignInStamp,
 } from "@quorate/core";
+import { principalOf } from "./access/principals.ts";
 import { POSTPONED } from "./accounts/postponed.ts";
 import { SUBJECTS } from "./accounts/suspensions.ts";
 import type { Usage } from "./accounts/tenants.ts";
@@ -37,25 +38,33 @@ import { runSteps } from "./base/steps.ts";
 import { BUILT_IN_MODULES, commandTable } from "./built-in.ts";
 import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, supportOf } from "./cluster/levels.ts";
 import type { Cluster, Roster } from "./cluster/members.ts";
-import { type AuditCensus, auditCensus } from "./features/audit/trails.ts";
+import { type AuditStats, auditStats } from "./features/audit/trails.ts";
+import { membershipOf } from "./features/members/selection.ts";
 import { Receipts } from "./features/receipts/receipts.ts";
-import { Scripts } from "./features/scripts/scripts.ts";
 import { takeReport } from "./features/settings/eviction.ts";
 import { createFirstUsers } from "./features/users/first-users.ts";
 import { lacksKeyAdministrator } from "./features/users/trust.ts";
 import { foundFirstOperators } from "./features/votes/operators.ts";
-import { type PollCensus, pollCensus } from "./features/votes/polls.ts";
+import { type PollStats, pollStats } from "./features/votes/polls.ts";
+import { type DerivedIndexStats, isCapture } from "./keys/derived-indexes.ts";
 import { isEvicting } from "./keys/eviction.ts";
 import { DeadlinePassed } from "./keys/keyspace.ts";
-import { isJournal, type ProjectionCensus } from "./keys/projections.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
+import {
+  continueDerivedIndexes,
+  countUses,
+  deliverChangeRecords,
+  evict,
+  reclaim,
+  runHook,
+} from "./run/background-work.ts";
 import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
-import type { CommandTable, JournalCounts, Module } from "./run/module.ts";
+import type { CommandTable } from "./run/kernel-context.ts";
+import type { CaptureCounts, Module } from "./run/module.ts";
 import { type OpenParts, openParts } from "./run/parts.ts";
 import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
-import { moduleOfProjection } from "./run/table.ts";
-import { continueProjections, countUses, deliverNotes, evict, reclaim, runHook } from "./run/upkeep.ts";
+import { moduleOfDerivedIndex } from "./run/table.ts";
 import { STAGES } from "./stages.ts";
 import { type Digester, fastDigester } from "./store/digester.ts";
 import { type Digesters, Digests } from "./store/digests.ts";
@@ -85,8 +94,8 @@ export interface MachineOptions {
 
 /** Memory for records that the store also has. */
 const CACHE_BYTES = 128 * 1024 * 1024;
-/** Above this number, more commands in a commit do not increase its upkeep: deadlines and deleted collections. */
-const UPKEEP_COMMANDS_MAX = 2000;
+/** Above this number, more commands in a commit do not increase its background work: deadlines and deleted collections. */
+const BACKGROUND_COMMANDS_MAX = 2000;
 /**
  * Changes go to the store after each so many commits, so a restart applies no more of them again. By default these commits are
  * also the checkpoints, whose digests would otherwise write the changes without a pause.
@@ -96,7 +105,7 @@ const COMMITS_MAX = DEFAULT_LIMITS.checkpointCommits;
 const CAUSE_LENGTH_MAX = 500;
 
 /** Counts for monitoring. */
-export interface Census {
+export interface Stats {
   readonly keys: number;
   /** Locks, semaphores and elections with holders or waiters. They are also counted as keys. */
   readonly leases: number;
@@ -105,17 +114,17 @@ export interface Census {
   /** Units of work that have failed, and wait for an administrator. */
   readonly suspended: number;
   /** Outside of tenants. */
-  readonly polls: PollCensus;
+  readonly polls: PollStats;
   readonly tenants: readonly (Usage & { readonly name: string })[];
   /** Clients need not sign in, although there are other users than `default`. */
   readonly isOpenBesideUsers: boolean;
   /** Undefined unless the cluster is guarded. The commands that this process has refused, by their author. */
   readonly refusedCommands?: ReadonlyMap<string, number> | undefined;
-  /** Empty in crash mode. By member: the log time until its allowances let a command start. */
-  readonly allowanceWaitMs?: ReadonlyMap<string, Millis>;
-  readonly audit: AuditCensus;
-  readonly projections: ProjectionCensus;
-  readonly journals?: readonly JournalCounts[];
+  /** Empty in crash mode. By member: the log time until its rate limits let a command start. */
+  readonly rateLimitWaitMs?: ReadonlyMap<string, Millis>;
+  readonly audit: AuditStats;
+  readonly derivedIndexes: DerivedIndexStats;
+  readonly captures?: readonly CaptureCounts[];
 }
 
 /** Opens the machine with the state in `store`. Throws a `LevelError` if the build lacks the level of the state. */
@@ -167,14 +176,22 @@ export class Machine {
     const parts = openParts(this.#store, new Digests(this.#store, this.#digesters), this.config, cacheBytes, cluster);
     parts.members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
     parts.budget.onLong = () => this.onLongCommand?.();
-    const options = { commands, parts, stages: STAGES, skipped: new Set(this.#options.skip), observer: this.observer };
+    const options = {
+      commands,
+      parts,
+      membershipOf,
+      stages: STAGES,
+      skipped: new Set(this.#options.skip),
+      observer: this.observer,
+    };
     const [runner, reader] = [new Runner({ ...options, watching: BUILT_IN_MODULES }), new Runner(options)];
-    const { projections } = parts;
-    projections.onChange = (change) => moduleOfProjection(commands, change.projection).onKeyChange!(runner, change);
-    projections.onJournalChange = (journal, change) =>
-      moduleOfProjection(commands, journal).journals!.onChange(runner, journal, change);
-    projections.onJournalOverflow = (journal, change) =>
-      moduleOfProjection(commands, journal).journals!.onOverflow(runner, journal, change);
+    const { derivedIndexes } = parts;
+    derivedIndexes.onChange = (change) =>
+      moduleOfDerivedIndex(commands, change.derivedIndex).onKeyChange!(runner, change);
+    derivedIndexes.onCaptureChange = (capture, change) =>
+      moduleOfDerivedIndex(commands, capture).captures!.onChange(runner, capture, change);
+    derivedIndexes.onCaptureOverflow = (capture, change) =>
+      moduleOfDerivedIndex(commands, capture).captures!.onOverflow(runner, capture, change);
     return { index: this.#store.index, parts, runner, reader };
   }
 
@@ -248,23 +265,23 @@ export class Machine {
 
   /** Log time at which deadlines, garbage, keys over the limit, another digester or the first users need a commit. If that time has come: the next millisecond. */
   get nextDeadline(): Millis | undefined {
-    const { garbage, meta, projections, suspensions } = this.#parts;
+    const { garbage, meta, derivedIndexes, suspensions } = this.#parts;
     if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
     if (isEvicting(meta) || this.#isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
     const garbageAt = suspensions.has(SUBJECTS.garbage) ? Number.POSITIVE_INFINITY : garbage.dueAt;
-    const next = Math.min(nextDeadline(this.#runner), garbageAt, projections.dueAt);
+    const next = Math.min(nextDeadline(this.#runner), garbageAt, derivedIndexes.dueAt);
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
   }
 
   /** Whether the data exceed `maxmemory`, and nothing can be evicted. */
   get isFull(): boolean {
-    return this.#parts.meta.isFull !== 0;
+    return this.#parts.keys.isFull;
   }
 
-  get census(): Census {
-    const { allowances, guard, isByzantine, members, meta, tenants, users } = this.#reader;
+  get stats(): Stats {
+    const { rateLimits, guard, isByzantine, members, meta, tenants, users } = this.#reader;
     const waitOf = ({ name, number }: EpochMember) =>
-      [name, Math.max(0, allowances.readyAt(number) - meta.time)] as const;
+      [name, Math.max(0, rateLimits.readyAt(number) - meta.time)] as const;
     const databases = [meta, ...meta.databases.all.values()];
     const sum = (field: "keyCount" | "leaseCount"): number =>
       databases.reduce((count, database) => count + database[field], 0);
@@ -272,18 +289,18 @@ export class Machine {
       keys: sum("keyCount"),
       leases: sum("leaseCount"),
       sessions: meta.sessionCount,
-      scripts: new Scripts(this.#reader).count,
+      scripts: this.#reader.scripts.count,
       suspended: meta.suspendedCount,
-      polls: pollCensus(this.#reader),
+      polls: pollStats(this.#reader),
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
       isOpenBesideUsers: users.isOpenBesideOthers,
       refusedCommands: guard.isOn ? guard.refused : undefined,
-      allowanceWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
-      audit: auditCensus(this.#reader),
-      projections: this.#parts.projections.census,
-      journals: [...meta.projections.values()]
-        .flatMap((all) => all.filter(isJournal))
-        .map((journal) => moduleOfProjection(this.commands, journal).journals!.countsOf(journal)),
+      rateLimitWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
+      audit: auditStats(this.#reader),
+      derivedIndexes: this.#parts.derivedIndexes.stats,
+      captures: [...meta.derivedIndexes.values()]
+        .flatMap((all) => all.filter(isCapture))
+        .map((capture) => moduleOfDerivedIndex(this.commands, capture).captures!.countsOf(capture)),
     };
   }
 
@@ -292,10 +309,10 @@ export class Machine {
     return new Receipts(this.#reader);
   }
 
-  /** The allowance of bytes of all members together; undefined if the cluster has none. */
+  /** The rate limit of bytes of all members together; undefined if the cluster has none. */
   get bytesPerSecond(): number | undefined {
-    const { allowances, isByzantine } = this.#reader;
-    return isByzantine ? allowances.bytesPerSecondInForce : undefined;
+    const { rateLimits, isByzantine } = this.#reader;
+    return isByzantine ? rateLimits.bytesPerSecondInForce : undefined;
   }
 
   /** The genesis has users, and the commit that creates them is not complete. No client can sign in to cause that commit. */
@@ -320,7 +337,7 @@ export class Machine {
 
   /** Whether a command with this stamp would run now. */
   holdsSignIn(user: string, stamp: SignInStamp): boolean {
-    return this.#parts.guard.holdsSignIn(user, stamp);
+    return this.#parts.guard.holdsSignIn(principalOf(user), stamp);
   }
 
   /** The same object until it changes. During a commit, it includes the commands that have run. */
@@ -360,8 +377,8 @@ export class Machine {
     const isRaised = level !== runner.level;
     if (isRaised) this.checkLevel(level);
     parts.log.seal(context.index, context.time);
-    parts.projections.seal();
-    parts.allowances.seal();
+    parts.derivedIndexes.seal();
+    parts.rateLimits.seal();
     // The End of this commit must prove the state against the thief of the removed key.
     const removesKey = parts.members.seal();
     const digester = removesKey ? parts.members.digesterOf(true) : parts.members.digesterAt(context.time);
@@ -381,14 +398,14 @@ export class Machine {
 
   *#runWork({ chainDigest }: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, Reply[][]> {
     const runner = this.#runner;
-    const { budget, log, meta, projections } = this.#parts;
+    const { budget, log, meta, derivedIndexes } = this.#parts;
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
-    const [{ garbageNext }, projectedBefore] = [meta, projections.steps];
+    const [{ garbageNext }, indexStepsBefore] = [meta, derivedIndexes.steps];
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
-    const upkeepCount = Math.min(commandCount, UPKEEP_COMMANDS_MAX);
-    const count = deadlinesPerCommit + deadlinesPerCommand * upkeepCount;
-    const deadlines = (runsCommands: boolean, projectionSteps = projections.stepsPerCommit) =>
-      runDueDeadlines(runner, { count, projectionSteps, runsCommands });
+    const backgroundCount = Math.min(commandCount, BACKGROUND_COMMANDS_MAX);
+    const count = deadlinesPerCommit + deadlinesPerCommand * backgroundCount;
+    const deadlines = (runsCommands: boolean, indexSteps = derivedIndexes.stepsPerCommit) =>
+      runDueDeadlines(runner, { count, indexSteps, runsCommands });
 
     const areTimersLast = meta.timersLast !== 0;
     yield* deadlines(!areTimersLast);
@@ -404,15 +421,15 @@ export class Machine {
     }
     // Large timers and large commands take turns. Otherwise a timer that sets itself again would stop a replica's writes for good.
     if (areTimersLast) {
-      const hadRoom = !budget.isSpent;
+      const hadBudget = !budget.isSpent;
       yield* deadlines(true);
-      meta.timersLast = hadRoom && budget.isSpent ? 1 : 0;
+      meta.timersLast = hadBudget && budget.isSpent ? 1 : 0;
     } else if (isSpentByTimers && replies.some((answers) => answers.includes(POSTPONED))) meta.timersLast = 1;
 
-    const projected = projections.steps - projectedBefore;
-    const projectionSteps = projections.stepsPerCommit + projected;
-    if (projected > 0) yield* deadlines(false, projected);
-    if (meta.projections.size > 0) yield* continueProjections(runner, projectionSteps);
+    const indexWork = derivedIndexes.steps - indexStepsBefore;
+    const indexSteps = derivedIndexes.stepsPerCommit + indexWork;
+    if (indexWork > 0) yield* deadlines(false, indexWork);
+    if (meta.derivedIndexes.size > 0) yield* continueDerivedIndexes(runner, indexSteps);
     for (const module of this.#modules) {
       if (module.endCommit === undefined || !runner.modulesInUse.has(module.name)) continue;
       runHook(runner, module, "endCommit");
@@ -421,16 +438,16 @@ export class Machine {
     if (runner.reads.size > 0) yield* countUses(runner);
     // As many keys as the commit changed, so that the removal keeps up with any load.
     if (meta.dataBytesMax > 0)
-      yield* evict(runner, `${chainDigest}/eviction`, deadlinesPerCommit + log.savepoint, projectionSteps);
-    if (projections.noteCount > 0) yield* deliverNotes(runner);
+      yield* evict(runner, `${chainDigest}/eviction`, deadlinesPerCommit + log.savepoint, indexSteps);
+    if (derivedIndexes.changeRecordCount > 0) yield* deliverChangeRecords(runner);
     // One command can remove many large values. Each of them is one entry of the garbage list.
-    yield* reclaim(runner, reclaimPerCommit + reclaimPerCommand * upkeepCount + meta.garbageNext - garbageNext);
+    yield* reclaim(runner, reclaimPerCommit + reclaimPerCommand * backgroundCount + meta.garbageNext - garbageNext);
     return replies;
   }
 
   /**
-   * Runs a read with the permissions of `user`; empty: with all. It changes nothing, so an exception becomes its error reply. Only
-   * a store that cannot be read throws.
+   * Runs a read with the permissions of `user`, who is named as in a command of the log. It changes nothing, so an exception
+   * becomes its error reply. Only a store that cannot be read throws.
    *
    * `wall` is the log time that a commit would have now. If a deadline has passed by `wall` but not by log time, the result is that
    * deadline: repeat the query once log time has passed it. `aheadMs` is as in `CommandGroup`.
@@ -451,7 +468,7 @@ export class Machine {
         words.map(byteString),
         { index: this.index, time: parts.meta.time, chainDigest },
         wall,
-        user,
+        principalOf(user),
         aheadMs,
       );
       return { reply };

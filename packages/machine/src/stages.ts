@@ -5,8 +5,8 @@ import { admission } from "./features/replies/admission-stage.ts";
 import { replay } from "./features/replies/replay.ts";
 import type { Runner } from "./run/runner.ts";
 import { afterLimit } from "./run/stages/after-limit.ts";
-import { allowance } from "./run/stages/allowance.ts";
-import { replyRoom } from "./run/stages/reply-room.ts";
+import { rateLimit } from "./run/stages/rate-limit.ts";
+import { replyBudget } from "./run/stages/reply-budget.ts";
 import { skip } from "./run/stages/skip.ts";
 import { tenant } from "./run/stages/tenant.ts";
 import { watch } from "./run/stages/watch.ts";
@@ -14,8 +14,8 @@ import type { Stage } from "./run/work.ts";
 
 export const STAGES: readonly Stage<Runner>[] = [
   skip,
-  allowance,
-  replyRoom,
+  rateLimit,
+  replyBudget,
   admission,
   parts,
   replay,

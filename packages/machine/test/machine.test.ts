@@ -13,6 +13,7 @@ import { lists } from "../../../services/redis/test/module/compare/lists.ts";
 import { sets } from "../../../services/redis/test/module/compare/sets.ts";
 import { strings } from "../../../services/redis/test/module/compare/strings.ts";
 import { zsets } from "../../../services/redis/test/module/compare/zsets.ts";
+import { SYSTEM } from "../src/access/principals.ts";
 import { bytesOf } from "../src/base/byte-string.ts";
 import { sized } from "../src/base/packing.ts";
 import { printReply } from "../src/base/print-reply.ts";
@@ -28,6 +29,7 @@ import {
   SnapshotError,
 } from "../src/index.ts";
 import { DeadlinePassed } from "../src/keys/keyspace.ts";
+import type { KernelContext } from "../src/run/kernel-context.ts";
 
 /** A store with an independent implementation: a sorted array. */
 class ArrayStore extends MemoryStore {
@@ -108,7 +110,7 @@ describe("a commit", () => {
         summary: "Changes a lot and throws.",
         syntax: "",
         examples: [],
-        run(context) {
+        run(context: KernelContext) {
           const { keys } = context;
           keys.writeString("a", "vandalised", "set", 5_000_000);
           keys.writeString("b", "new", "set");
@@ -118,7 +120,7 @@ describe("a commit", () => {
           keys.flush();
           new Sessions(context).open(
             "9.9",
-            { timeoutMs: 1, owner: context.owners.of(""), tenant: 0, clientKey: "" },
+            { timeoutMs: 1, owner: context.owners.of(SYSTEM), tenant: 0, clientKey: "" },
             0,
           );
           if (how === "fail") throw new TypeError("a bug");
@@ -508,13 +510,13 @@ describe("digests", () => {
     );
   });
 
-  it("are equal if a census reads a large user during a commit that reaches its limit of reads", () => {
+  it("are equal if the stats read a large user during a commit that reaches its limit of reads", () => {
     const limit = 1024 * 1024;
-    const outcomes = [false, true].map((takesCensus) => {
+    const outcomes = [false, true].map((readsStats) => {
       const driver = new Driver({ config: { readBytesPerCommit: limit } });
       driver.run("USER.RULES", "app", "on", ...Array.from({ length: 150 }, (_, at) => `~${at}:${"x".repeat(40)}`));
       for (const key of ["a", "b"]) driver.run("SETRANGE", key, String(limit / 2 - 1000), "x");
-      if (takesCensus) driver.paused = () => void driver.machine.census;
+      if (readsStats) driver.paused = () => void driver.machine.stats;
       const replies = driver.commit([["PING"], ["USER.GET", "app"], ["GETRANGE", "a", "0", "0"], ["APPEND", "b", "y"]]);
       return [replies.map(printReply), driver.machine.digest];
     });

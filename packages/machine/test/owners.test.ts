@@ -1,7 +1,7 @@
 // Stored work belongs to a user, not to a name.
 import { encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
-import { printReply } from "../src/index.ts";
+import { printReply, SYSTEM } from "../src/index.ts";
 import { VoteDriver, withUsers } from "./polls/fixtures.ts";
 
 const ROOT = "USER.SET root HASH scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo +@all";
@@ -20,6 +20,17 @@ function inSession(
 ): string {
   return printReply(driver.apply([encoded(words, { user, session: { id, sequence, acknowledgedUpTo } })])[0]!);
 }
+
+describe("the principal SYSTEM", () => {
+  it("is not available to a command or a query that states its name", () => {
+    const driver = new VoteDriver();
+    driver.cli(ROOT);
+    expect(driver.cli("SET k 1")).toBe("OK");
+    driver.user = SYSTEM;
+    expect(driver.cli("SET k 2")).toMatch(/NOPERM/);
+    expect(driver.query(["GET", "k"])).toMatchObject({ text: expect.stringMatching(/NOPERM/) });
+  });
+});
 
 describe("the work of an anonymous client", () => {
   it("loses its permissions when the cluster gets an administrator", () => {
@@ -98,7 +109,7 @@ it("a dropped user leaves no timer, vote, session, kept reply or deadline", () =
 it("the replies that sessions keep count for the quota of their tenant", () => {
   const driver = new VoteDriver();
   for (const line of [ROOT, "TENANT.SET shop BYTES 100000", "USER.SET ann +@all TENANT shop"]) driver.cli(line);
-  const bytes = () => driver.machine.census.tenants[0]!.bytes;
+  const bytes = () => driver.machine.stats.tenants[0]!.bytes;
   const ids = [0, 1, 2, 3, 4].map(() => JSON.parse(driver.as("ann", "SESSION.OPEN")));
   const large = ["EVAL", "return string.rep('x', 80000)", "0"];
   expect(ids.map((id) => inSession(driver, "ann", id, 1, large).slice(0, 4))).toEqual([

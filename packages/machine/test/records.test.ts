@@ -60,6 +60,18 @@ function withDeadlines(onDeadline?: (context: CommandContext, id: string) => voi
 }
 
 describe("the records of a module", () => {
+  it("charge for the bytes of a large record that is deleted", () => {
+    const steps: number[] = [];
+    const endCommit = (context: CommandContext): void => {
+      const { stepsLeft } = context.meter;
+      context.records({ name: "a" }).delete("k");
+      steps.push(stepsLeft - context.meter.stepsLeft);
+    };
+    const driver = new Driver({ modules: [notes("a", { endCommit })] });
+    for (const bytes of [1, 128_000]) driver.run("a.put", "k", "v".repeat(bytes));
+    expect(steps[1]! - steps[0]!).toBe(1000);
+  });
+
   it("are invisible to a module whose name is a prefix of its name", () => {
     const driver = new Driver({ modules: [notes("a"), notes("ab")] });
     driver.commit([
@@ -130,7 +142,7 @@ describe("a deadline of a module", () => {
     driver.user = "ann";
     driver.cli("a.at x 1100");
     advance(2000);
-    expect(driver.cli("GET k")).toBe('"by "');
+    expect(driver.cli("GET k")).toBe('"by (system)"');
   });
 });
 
@@ -200,7 +212,7 @@ describe("records with owners and without deadlines", () => {
   const put: CommandDefinition = {
     ...notes("diary").families[0]!.commands[0]!,
     run(context, [key = ""]) {
-      context.records(kind).put(key, "", context.owners.idOf(context.user));
+      context.records(kind).put(key, "", context.access.owner.id);
       return OK;
     },
   };
@@ -223,7 +235,7 @@ describe("records with owners and without deadlines", () => {
     driver.cli("USER.DROP ann");
     driver.passDeadlines(100);
     expect(driver.recordsOf(kind.name).map((key) => key.includes("bob"))).toEqual(Array(1200).fill(true));
-    expect([driver.machine.census.suspended, driver.miscounted()]).toEqual([0, []]);
+    expect([driver.machine.stats.suspended, driver.miscounted()]).toEqual([0, []]);
   });
 
   it("of a suspended module do not hold up the release of a user that has none", () => {
@@ -237,6 +249,6 @@ describe("records with owners and without deadlines", () => {
     driver.cli("USER.DROP ann");
     driver.passDeadlines(100);
     expect(driver.cli("WORK.LIST")).not.toContain("users.release");
-    expect(driver.machine.census.suspended).toBe(1);
+    expect(driver.machine.stats.suspended).toBe(1);
   });
 });

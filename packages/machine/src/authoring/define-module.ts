@@ -1,13 +1,15 @@
 // User-defined modules: typed commands with their own state, executed like built-in commands. A module consists of
 // plain functions over JSON values. This file converts them to command definitions.
 import { InvariantError } from "@quorate/core";
+import { userNameOf } from "../access/principals.ts";
 import { type ByteString, textOf, utf8 } from "../base/byte-string.ts";
 import { type CommandExample, NO_KEYS } from "../base/command.ts";
 import { DeclaredError } from "../base/command-error.ts";
 import { verbatimReply } from "../base/error-words.ts";
 import { errors } from "../base/errors.ts";
 import { array, bulk, double, integer, NULL, type Reply } from "../base/reply.ts";
-import { type CommandContext, type CommandDefinition, MODULE_NAME, type Module } from "../run/module.ts";
+import type { CommandContext } from "../run/host.ts";
+import { type CommandDefinition, MODULE_NAME, type Module } from "../run/module.ts";
 import { checkDepth, type Json, ModuleState, Refusal } from "./module-state.ts";
 
 /** What a command may depend on, besides its arguments and its state. */
@@ -126,7 +128,7 @@ function contextOf(context: CommandContext): ModuleContext {
     index: context.index,
     level: context.level,
     author: context.author,
-    user: context.user,
+    user: userNameOf(context.user),
     random: (bound) => context.random.below(bound),
     call(...words) {
       const reply = context.call(words.map((word) => utf8(String(word))));

@@ -1,12 +1,13 @@
 // Selects the database that `Keyspace` and the records of tenants use.
 
 import type { Budget } from "../accounts/budget.ts";
-import type { Meta } from "../accounts/meta.ts";
-import { type Database, databaseFields, newDatabase } from "../base/database-names.ts";
+import type { DerivedIndex, Meta } from "../accounts/meta.ts";
+import { BYTES_TOLERANCE, type Tenants } from "../accounts/tenants.ts";
+import { type Database, databaseFields, isTenant, newDatabase } from "../base/database-names.ts";
 import type { ChangeLog } from "./change-log.ts";
+import type { DerivedIndexes } from "./derived-indexes.ts";
 import type { Headers } from "./headers.ts";
 import type { Keyspace } from "./keyspace.ts";
-import type { Projections } from "./projections.ts";
 
 interface DatabasesParts {
   readonly budget: Budget;
@@ -14,7 +15,19 @@ interface DatabasesParts {
   readonly keys: Keyspace;
   readonly log: ChangeLog;
   readonly meta: Meta;
-  readonly projections: Projections;
+  readonly derivedIndexes: DerivedIndexes;
+  readonly tenants: Tenants;
+}
+
+export type LocatedDerivedIndex = DerivedIndex & { readonly database: number };
+
+const INDEXES_PER_STEP = 16;
+
+/** Size of the keys and values of all databases. */
+export function dataBytes(meta: Meta): number {
+  let bytes = meta.dataBytes;
+  for (const database of meta.databases.all.values()) bytes += database.dataBytes;
+  return bytes;
 }
 
 export class Databases {
@@ -23,7 +36,8 @@ export class Databases {
   readonly #keys: Keyspace;
   readonly #log: ChangeLog;
   readonly #meta: Meta;
-  readonly #projections: Projections;
+  readonly #derivedIndexes: DerivedIndexes;
+  readonly #tenants: Tenants;
 
   constructor(parts: DatabasesParts) {
     this.#budget = parts.budget;
@@ -31,7 +45,25 @@ export class Databases {
     this.#keys = parts.keys;
     this.#log = parts.log;
     this.#meta = parts.meta;
-    this.#projections = parts.projections;
+    this.#derivedIndexes = parts.derivedIndexes;
+    this.#tenants = parts.tenants;
+  }
+
+  /** The database that `keys` uses. */
+  get selected(): number {
+    return this.#meta.database;
+  }
+
+  /**
+   * The bytes that the selected database may still take, with the tolerance above `maxmemory` and above the quota of its tenant. It
+   * limits data that grows after the checks of a command, such as change records.
+   */
+  get spareBytes(): number {
+    const meta = this.#meta;
+    return Math.min(
+      this.#tenants.spareBytes(meta.database),
+      meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
+    );
   }
 
   /** Chooses the database for `keys`. */
@@ -51,6 +83,23 @@ export class Databases {
     const result = run();
     this.select(current);
     return result;
+  }
+
+  /** Removes the keys of the selected database. Outside of tenants, it also flushes the other numbered databases. */
+  flushAll(): void {
+    const others = isTenant(this.selected) ? [] : [...this.#meta.databases.all.keys()];
+    for (const database of others) if (!isTenant(database)) this.visit(database, () => this.#keys.flush());
+    this.#keys.flush();
+  }
+
+  /** Returns the derived indexes of all databases that pass the test, oldest first. */
+  derivedIndexesWhere(test: (derivedIndex: DerivedIndex) => boolean): LocatedDerivedIndex[] {
+    return [...this.#meta.derivedIndexes]
+      .flatMap(([keyspace, all]) => {
+        this.#budget.step(Math.floor(all.length / INDEXES_PER_STEP));
+        return all.filter(test).map((each) => ({ ...each, database: this.withKeyspace(keyspace)! }));
+      })
+      .sort((one, other) => one.id - other.id);
   }
 
   /** Removes the counts of a database that is empty and is not selected. */
@@ -79,22 +128,22 @@ export class Databases {
     this.select(one);
     this.#removeOutputs();
     const first = { ...databaseFields(this.#meta), swapRevision: revision };
-    const ofOne = this.#projections.detachJournals();
+    const ofOne = this.#derivedIndexes.detachCaptures();
     this.select(other);
     this.#removeOutputs();
-    const ofOther = this.#projections.detachJournals();
+    const ofOther = this.#derivedIndexes.detachCaptures();
     const second = { ...databaseFields(this.#meta), swapRevision: revision };
     this.#replace(first);
     this.select(one);
     this.#replace(second);
-    this.#projections.attachJournals(ofOne);
-    this.visit(other, () => this.#projections.attachJournals(ofOther));
+    this.#derivedIndexes.attachCaptures(ofOne);
+    this.visit(other, () => this.#derivedIndexes.attachCaptures(ofOther));
     this.select(current);
   }
 
-  /** Without its journal, an output would count as data. */
+  /** Without its change capture, an output would count as data. */
   #removeOutputs(): void {
-    for (const { output } of this.#projections.all)
+    for (const { output } of this.#derivedIndexes.all)
       if (output !== undefined && output.bytes > 0)
         this.#budget.runPassive(0, undefined, () => this.#keys.remove(output.key, "del"));
   }

@@ -5,16 +5,16 @@
 
 import type { Millis } from "@quorate/core";
 import type { Meta } from "../accounts/meta.ts";
-import { BYTES_TOLERANCE, type Tenants } from "../accounts/tenants.ts";
+import type { Tenants } from "../accounts/tenants.ts";
 import { ByteMap } from "../base/byte-map.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { u48 } from "../base/packing.ts";
 import type { Random } from "../base/random.ts";
-import type { Databases } from "./databases.ts";
+import { type Databases, dataBytes } from "./databases.ts";
+import type { DerivedIndexes } from "./derived-indexes.ts";
 import type { KeyEntry } from "./headers.ts";
 import { EVICTION_POLICIES, type KeyReads, recentUses } from "./key-uses.ts";
 import { type Keyspace, LEASES } from "./keyspace.ts";
-import type { Projections } from "./projections.ts";
 
 type Policy = (typeof EVICTION_POLICIES)[number];
 
@@ -24,7 +24,7 @@ interface EvictionParts {
   readonly databases: Databases;
   readonly keys: Keyspace;
   readonly meta: Meta;
-  readonly projections: Projections;
+  readonly derivedIndexes: DerivedIndexes;
   readonly tenants: Tenants;
 }
 
@@ -39,24 +39,6 @@ const POSITIONS = 2 ** 48;
 /** A state without keys takes memory, too. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;
 
-/** Size of the keys and values of all databases. */
-export function dataBytes(meta: Meta): number {
-  let bytes = meta.dataBytes;
-  for (const database of meta.databases.all.values()) bytes += database.dataBytes;
-  return bytes;
-}
-
-/**
- * For data that grows after the checks of a command, such as the notes of a journal: what the current database may still take, with
- * the tolerance above the limit of the cluster and above the quota of its tenant.
- */
-export function spareBytes({ meta, tenants }: Pick<EvictionParts, "meta" | "tenants">): number {
-  return Math.min(
-    tenants.spareBytes(meta.database),
-    meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
-  );
-}
-
 const excessBytes = (meta: Meta): number => EMPTY_BYTES + dataBytes(meta) - meta.dataBytesMax;
 const exceedsLimit = (meta: Meta): boolean => excessBytes(meta) > 0;
 
@@ -65,7 +47,7 @@ export function isEvicting(meta: Meta): boolean {
   return meta.dataBytesMax > 0 && meta.isFull === 0 && exceedsLimit(meta);
 }
 
-/** The eviction of one commit. It removes up to `limit` keys. `projectionSteps` limit the work for their projections. */
+/** The eviction of one commit. It removes up to `limit` keys. `indexSteps` limit the work for their derived indexes. */
 export class Eviction {
   readonly #parts: EvictionParts;
   readonly #random: Random;
@@ -73,11 +55,11 @@ export class Eviction {
   #left: number;
   #failures = 0;
 
-  constructor(parts: EvictionParts, random: Random, limit: number, projectionSteps: number) {
+  constructor(parts: EvictionParts, random: Random, limit: number, indexSteps: number) {
     this.#parts = parts;
     this.#random = random;
     this.#left = limit;
-    this.#stepsEnd = parts.projections.steps + projectionSteps;
+    this.#stepsEnd = parts.derivedIndexes.steps + indexSteps;
   }
 
   get #policy(): Policy {
@@ -101,11 +83,11 @@ export class Eviction {
     this.#failures = sample.length === 0 ? this.#failures + 1 : 0;
     for (const [key] of sample.slice(0, Math.ceil(sample.length * REMOVED_SHARE))) {
       if (!exceedsLimit(meta)) break;
-      parts.projections.transaction++;
+      parts.derivedIndexes.transaction++;
       parts.keys.remove(key, "evicted");
       meta.evictedCount++;
       this.#left--;
-      if (parts.projections.steps < this.#stepsEnd) continue;
+      if (parts.derivedIndexes.steps < this.#stepsEnd) continue;
       this.#left = 0;
       break;
     }
@@ -132,7 +114,7 @@ function chooseDatabase(meta: Meta, random: Random): number {
  * Neighbours in the order of hashes are a random sample. If many keys must go, several places are sampled together: one place
  * alone can contain only keys that should stay.
  */
-function sampleKeys({ keys, meta, projections }: EvictionParts, random: Random): readonly Candidate[] {
+function sampleKeys({ keys, meta, derivedIndexes }: EvictionParts, random: Random): readonly Candidate[] {
   const excessKeys = (excessBytes(meta) * keys.count) / Math.max(1, meta.dataBytes);
   const places = Math.min(PLACES_MAX, Math.ceil(excessKeys / (SAMPLE * REMOVED_SHARE)));
   const sample = new ByteMap<KeyEntry>();
@@ -142,7 +124,7 @@ function sampleKeys({ keys, meta, projections }: EvictionParts, random: Random):
     for (const [key, entry] of [...after, ...fromStart]) sample.set(key, entry);
   }
   // The entries of an output are no data, so their removal would make no room.
-  return [...sample].filter(([key]) => !projections.all.some(({ output }) => output?.key === key));
+  return [...sample].filter(([key]) => !derivedIndexes.all.some(({ output }) => output?.key === key));
 }
 
 /** The keys that may be removed, the best first. */

@@ -1,17 +1,18 @@
 // Makes a unit of work from a command.
 
-import type { Grant } from "../accounts/budget.ts";
+import { principalOf, SYSTEM } from "../access/principals.ts";
+import type { BudgetClass } from "../accounts/budget.ts";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { USER_AUTHORITY } from "../base/command.ts";
 import { databaseOf, isTenant } from "../base/database-names.ts";
 import type { LoggedCommand } from "../base/logged-command.ts";
 import type { Reply } from "../base/reply.ts";
-import type { CommandContext, TableEntry } from "./module.ts";
+import type { KernelContext, TableEntry } from "./kernel-context.ts";
 import type { Origin } from "./task.ts";
 import type { Work } from "./work.ts";
 
-interface Context extends CommandContext {
+interface Context extends KernelContext {
   runCommand(words: readonly ByteString[], found: TableEntry | undefined): Reply;
 }
 
@@ -20,14 +21,14 @@ export function commandWork(
   context: Context,
   located: readonly ByteString[],
   { user, authority, via, author, start, now, aheadMs }: Origin,
-  grant: Grant,
+  budgetClass: BudgetClass,
   logged?: Work["logged"],
 ): Work {
   const { config, stepLimits, tenants, users } = context;
   const named = databaseOf(located[0]);
   const stated = tenants.exists(named) ? named : 0;
   const words = stated === 0 ? located : located.slice(1);
-  const tenant = user === "" ? 0 : (tenants.at(users.tenantOf(user))?.database ?? 0);
+  const tenant = user === SYSTEM ? 0 : (tenants.at(users.tenantOf(user))?.database ?? 0);
   const entry = context.find(words[0] ?? "");
   const work: Work = {
     kind: "command",
@@ -41,8 +42,8 @@ export function commandWork(
     database: tenant || stated,
     tenant,
     payer: logged === undefined ? undefined : author,
-    grant,
-    limit: grant === "query" ? stepLimits.ofQuery(user) : stepLimits.ofCommand(user, author, entry?.stepsMax),
+    budgetClass,
+    limit: budgetClass === "query" ? stepLimits.ofQuery(user) : stepLimits.ofCommand(user, author, entry?.stepsMax),
     replyBytesMax: config.replyBytesMax,
     command: { words, entry, stated },
     logged,
@@ -62,13 +63,13 @@ export function loggedWork(
   bytes: number,
   { author, start, aheadMs }: Pick<Origin, "author" | "start" | "aheadMs">,
 ): Work {
-  const { user, words } = command;
+  const [user, { words }] = [principalOf(command.user), command];
   const origin: Origin = { user, authority: USER_AUTHORITY, via: "client", author, start, now: start, aheadMs };
   return commandWork(context, words, origin, "share", { command, bytes, isSignedByUser: false });
 }
 
 /** Only the users of a tenant reach its database, and they reach no other. Their commands need not state it. */
 export function checkDatabase({ command, database, tenant, user }: Work): void {
-  if (!isTenant(database) || user === "") return;
+  if (!isTenant(database) || user === SYSTEM) return;
   if (tenant === 0 || (command!.stated !== 0 && command!.stated !== tenant)) throw accessErrors.foreignDatabase();
 }

@@ -1,25 +1,28 @@
-// Runs due deadlines as units of work. The tenant of a lane pays for them. A deadline that fails is suspended.
+// Runs due deadlines as units of work. The tenant of a timer queue pays for them. A deadline that fails is suspended.
 //
-// Lanes take turns: the lane that has used the fewest steps runs next. While deadlines are late, a record keeps those steps for the
-// next commit. So a lane with cheap deadlines never waits behind a second large deadline of another lane.
+// Timer queues take turns: the queue that has used the fewest steps runs next. While deadlines are late, a record keeps those steps for the
+// next commit. So a queue with cheap deadlines never waits behind a second large deadline of another queue.
 import { invariant, type Millis } from "@quorate/core";
-import { type Deadline, deadlineOf, type Lane, type LaneName } from "../accounts/deadlines.ts";
+import { type Deadline, deadlineOf, type TimerQueue, type TimerQueueName } from "../accounts/deadlines.ts";
 import { SUBJECTS } from "../accounts/suspensions.ts";
 import { type ByteString, compareByteStrings } from "../base/byte-string.ts";
 import { sized, Unpacker, varint } from "../base/packing.ts";
-import { NO_MEMBER } from "../cluster/allowances.ts";
-import type { CommandContext, Progress, RegisteredDeadline } from "./module.ts";
+import { NO_MEMBER } from "../cluster/rate-limits.ts";
+import type { KernelContext, RegisteredDeadline } from "./kernel-context.ts";
+import type { Progress } from "./module.ts";
+import { billOneOf } from "./scheduled-work.ts";
 
 export interface Pass {
   /** The number of deadlines. The items of large deadlines have a limit of the same size. */
   readonly count: number;
-  /** The work that projections may do for them. */
-  readonly projectionSteps: number;
+  /** The work that derived indexes may do for them. */
+  readonly indexSteps: number;
   readonly runsCommands: boolean;
 }
 
-interface Queue {
-  readonly lane: Lane;
+/** A timer queue with due deadlines, during one pass. */
+interface DueQueue {
+  readonly timerQueue: TimerQueue;
   readonly kind: RegisteredDeadline;
   /** The time of its first deadline when the pass began. */
   readonly since: Millis;
@@ -29,7 +32,7 @@ interface Queue {
   last: ByteString | undefined;
 }
 
-export function kindOf({ commands }: CommandContext, { kind }: LaneName): RegisteredDeadline {
+export function kindOf({ commands }: KernelContext, { kind }: TimerQueueName): RegisteredDeadline {
   const found = commands.deadlines.get(kind);
   invariant(
     found !== undefined,
@@ -38,50 +41,50 @@ export function kindOf({ commands }: CommandContext, { kind }: LaneName): Regist
   return found;
 }
 
-/** The log time from which the payers of a lane have steps. Upkeep does not wait for them. */
-function readyAt(context: CommandContext, lane: Lane): Millis {
-  const { allowances, suspensions, tenants } = context;
-  const { billsMember, module, runsCommands } = kindOf(context, lane);
+/** The log time from which the payers of a timer queue have steps. Background work does not wait for them. */
+function readyAt(context: KernelContext, timerQueue: TimerQueue): Millis {
+  const { rateLimits, suspensions, tenants } = context;
+  const { module, payersOf, runsCommands } = kindOf(context, timerQueue);
   // The release of a removed tenant deletes its deadlines.
-  if (!tenants.exists(lane.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
+  if (!tenants.exists(timerQueue.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
   if (runsCommands !== true) return 0;
-  const tenant = tenants.at(lane.tenant);
+  const tenant = tenants.at(timerQueue.tenant);
   return Math.max(
-    billsMember === true ? 0 : allowances.readyAt(NO_MEMBER),
+    payersOf === undefined ? rateLimits.readyAt(NO_MEMBER) : 0,
     tenant === undefined ? 0 : tenants.readyAt(tenant, false),
   );
 }
 
 /** The log time at which the first deadline can run; `Infinity` if there is none. */
-export function nextDeadline(context: CommandContext): Millis {
+export function nextDeadline(context: KernelContext): Millis {
   let next = Infinity;
-  for (const lane of context.deadlines.lanes)
-    if (lane.next < next) next = Math.min(next, Math.max(lane.next, readyAt(context, lane)));
+  for (const timerQueue of context.deadlines.timerQueues)
+    if (timerQueue.next < next) next = Math.min(next, Math.max(timerQueue.next, readyAt(context, timerQueue)));
   return next;
 }
 
 /** The next commit continues with the rest. Until then, expired keys and leases are already invisible; other deadlines are late. */
-export function* runDueDeadlines(context: CommandContext, pass: Pass): Generator<undefined, void> {
-  const { budget, config, deadlines, projections } = context;
+export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<undefined, void> {
+  const { budget, config, deadlines, derivedIndexes } = context;
   const queues = dueQueues(context);
   if (queues.length === 0) return;
   const steps = readTurns(context);
-  for (const queue of queues) queue.steps = steps.get(queue.lane.prefix) ?? 0;
+  for (const queue of queues) queue.steps = steps.get(queue.timerQueue.prefix) ?? 0;
   queues.sort(nextLast);
-  const late: Queue[] = [];
+  const late: DueQueue[] = [];
   // The commit keeps the records of its deadlines in memory.
-  let [count, items, bytes, projected] = [0, 0, 0, 0];
+  let [count, items, bytes, indexWork] = [0, 0, 0, 0];
   const added = new Set<ByteString>();
   for (let queue = queues.pop(); queue !== undefined; queue = queues.pop()) {
     const key = nextKey(context, queue, added);
     if (key === undefined) continue;
-    const isAtLimit = count >= pass.count || bytes >= config.writtenBytesPerCommit || projected >= pass.projectionSteps;
+    const isAtLimit = count >= pass.count || bytes >= config.writtenBytesPerCommit || indexWork >= pass.indexSteps;
     if (isAtLimit || (queue.kind.runsCommands === true && (!pass.runsCommands || budget.isSpent))) late.push(queue);
-    else if (readyAt(context, queue.lane) > context.time) {
-      // A lane that waits only for the shared allowance keeps its claim to the next turn.
-      if (context.allowances.readyAt(NO_MEMBER) > context.time) late.push(queue);
+    else if (readyAt(context, queue.timerQueue) > context.time) {
+      // A timer queue that waits only for the shared rate limit keeps its claim to the next turn.
+      if (context.rateLimits.readyAt(NO_MEMBER) > context.time) late.push(queue);
     } else {
-      const [{ recordBytes, stepsUsed }, projectionSteps] = [budget, projections.steps];
+      const [{ recordBytes, stepsUsed }, indexSteps] = [budget, derivedIndexes.steps];
       // After a large deadline has used the items, each of the others gets one, up to the same number again.
       const itemsMax = items < 2 * pass.count ? Math.max(1, pass.count - items) : 0;
       deadlines.added = added;
@@ -91,8 +94,8 @@ export function* runDueDeadlines(context: CommandContext, pass: Pass): Generator
       count++;
       items += progress?.items ?? 0;
       bytes += budget.recordBytes - recordBytes;
-      if (queue.kind.runsCommands !== true) projected += projections.steps - projectionSteps;
-      steps.set(queue.lane.prefix, (queue.steps += 1 + budget.stepsUsed - stepsUsed));
+      if (queue.kind.runsCommands !== true) indexWork += derivedIndexes.steps - indexSteps;
+      steps.set(queue.timerQueue.prefix, (queue.steps += 1 + budget.stepsUsed - stepsUsed));
       queues.splice(placeOf(queues, queue), 0, queue);
       yield;
     }
@@ -100,21 +103,28 @@ export function* runDueDeadlines(context: CommandContext, pass: Pass): Generator
   writeTurns(context, steps, late);
 }
 
-function dueQueues(context: CommandContext): Queue[] {
-  const queues: Queue[] = [];
-  for (const lane of context.deadlines.lanes)
-    if (lane.next <= context.time)
-      queues.push({ lane, kind: kindOf(context, lane), since: lane.next, steps: 0, keys: [], last: undefined });
+function dueQueues(context: KernelContext): DueQueue[] {
+  const queues: DueQueue[] = [];
+  for (const timerQueue of context.deadlines.timerQueues)
+    if (timerQueue.next <= context.time)
+      queues.push({
+        timerQueue,
+        kind: kindOf(context, timerQueue),
+        since: timerQueue.next,
+        steps: 0,
+        keys: [],
+        last: undefined,
+      });
   return queues;
 }
 
-const nextLast = (one: Queue, other: Queue): number =>
+const nextLast = (one: DueQueue, other: DueQueue): number =>
   other.steps - one.steps ||
   other.since - one.since ||
   compareByteStrings(other.kind.name, one.kind.name) ||
-  compareByteStrings(other.lane.prefix, one.lane.prefix);
+  compareByteStrings(other.timerQueue.prefix, one.timerQueue.prefix);
 
-function placeOf(queues: readonly Queue[], queue: Queue): number {
+function placeOf(queues: readonly DueQueue[], queue: DueQueue): number {
   let [low, high] = [0, queues.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
@@ -125,19 +135,19 @@ function placeOf(queues: readonly Queue[], queue: Queue): number {
 }
 
 function nextKey(
-  { deadlines, time }: CommandContext,
-  queue: Queue,
+  { deadlines, time }: KernelContext,
+  queue: DueQueue,
   added: ReadonlySet<ByteString>,
 ): ByteString | undefined {
   for (;;) {
-    if (queue.keys.length === 0) queue.keys = queue.lane.due(time, queue.last).reverse();
+    if (queue.keys.length === 0) queue.keys = queue.timerQueue.due(time, queue.last).reverse();
     const key = (queue.last = queue.keys.pop());
     // An earlier deadline of this commit may have removed this one.
     if (key === undefined || (!added.has(key) && deadlines.has(key))) return key;
   }
 }
 
-function runDeadline(context: CommandContext, key: ByteString, kind: RegisteredDeadline, itemsMax: number): Progress {
+function runDeadline(context: KernelContext, key: ByteString, kind: RegisteredDeadline, itemsMax: number): Progress {
   const { deadlines, suspensions } = context;
   const deadline: Deadline = deadlineOf(key);
   const { tenant } = deadline;
@@ -150,7 +160,9 @@ function runDeadline(context: CommandContext, key: ByteString, kind: RegisteredD
     payer: kind.runsCommands === true ? NO_MEMBER : undefined,
     run() {
       deadlines.remove(deadline);
-      result.progress = kind.run(context, deadline, itemsMax);
+      const at = kind.payersOf === undefined ? 0 : billOneOf(context, kind.payersOf(context, deadline));
+      if (at > context.time) deadlines.add({ ...deadline, at });
+      else result.progress = kind.run(context, deadline, itemsMax);
       if (result.progress?.hasMore === true) deadlines.add(deadline);
     },
   });
@@ -160,21 +172,21 @@ function runDeadline(context: CommandContext, key: ByteString, kind: RegisteredD
   return undefined;
 }
 
-/** The steps by which lanes are ahead of a late one, by their prefixes. */
-function readTurns({ deadlines }: CommandContext): Map<ByteString, number> {
+/** The steps by which timer queues are ahead of a late one, by their prefixes. */
+function readTurns({ deadlines }: KernelContext): Map<ByteString, number> {
   const steps = new Map<ByteString, number>();
   for (const from = new Unpacker(deadlines.turns); !from.done; ) steps.set(from.sized(), from.varint());
   return steps;
 }
 
 function writeTurns(
-  { deadlines }: CommandContext,
+  { deadlines }: KernelContext,
   steps: ReadonlyMap<ByteString, number>,
-  late: readonly Queue[],
+  late: readonly DueQueue[],
 ): void {
   const least = late.reduce((min, queue) => Math.min(min, queue.steps), Infinity);
   let record = "";
-  // A late lane that has had a turn stays one step ahead of a lane that becomes due later.
+  // A late queue that has had a turn stays one step ahead of a queue that becomes due later.
   for (const [prefix, used] of steps)
     if (used >= least) record += sized(prefix) + varint(Math.max(1, Math.ceil(used - least)));
   deadlines.turns = record;

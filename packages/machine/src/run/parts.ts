@@ -1,4 +1,4 @@
-// The parts of the kernel that modules use. None of them knows a feature, and none writes a record that no owner pays for.
+// The parts of the kernel that the built-in features use. None of them knows a feature, and none writes a record that no owner pays for.
 
 import { LEVEL_MAX } from "@quorate/core";
 import { Guard } from "../access/guard.ts";
@@ -15,16 +15,16 @@ import { UsageTable } from "../accounts/usage.ts";
 import type { Message } from "../base/command.ts";
 import type { MachineConfig } from "../base/config.ts";
 import { META_KEY } from "../base/layout.ts";
-import { Allowances } from "../cluster/allowances.ts";
 import { Levels } from "../cluster/levels.ts";
 import { type Cluster, Members, SOLO_CLUSTER } from "../cluster/members.ts";
+import { RateLimits } from "../cluster/rate-limits.ts";
 import { ChangeLog } from "../keys/change-log.ts";
 import { Databases } from "../keys/databases.ts";
+import { DerivedIndexes } from "../keys/derived-indexes.ts";
 import { Flusher } from "../keys/flusher.ts";
 import { Garbage } from "../keys/garbage.ts";
 import { Headers } from "../keys/headers.ts";
 import { Keyspace } from "../keys/keyspace.ts";
-import { Projections } from "../keys/projections.ts";
 import { Savepoints } from "../keys/savepoints.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Digests } from "../store/digests.ts";
@@ -44,7 +44,7 @@ export interface KernelParts {
 
   readonly members: Members;
   readonly levels: Levels;
-  readonly allowances: Allowances;
+  readonly rateLimits: RateLimits;
 
   readonly users: Users;
   readonly guard: Guard;
@@ -55,7 +55,7 @@ export interface KernelParts {
   readonly headers: Headers;
   readonly databases: Databases;
   readonly log: ChangeLog;
-  readonly projections: Projections;
+  readonly derivedIndexes: DerivedIndexes;
   readonly garbage: Garbage;
   readonly savepoints: Savepoints;
 }
@@ -89,19 +89,19 @@ export function openParts(
 
   const members = new Members(batch, cluster);
   const levels = new Levels(batch, cluster.level ?? LEVEL_MAX);
-  const allowances = new Allowances({ batch, config, members, meta });
+  const rateLimits = new RateLimits({ batch, config, members, meta });
 
   const users = new Users(batch);
   const guard = new Guard({ batch, members, users });
   const owners = new Owners(users, guard);
-  const stepLimits = new StepLimits({ allowances, config, members, meta, users });
+  const stepLimits = new StepLimits({ rateLimits, config, members, meta, users });
 
   const headers = new Headers(batch, digests, budget, meta.keyspace, (cacheBytes * 3) / 4, config.keyBytesMax);
   const log = new ChangeLog(batch, budget, meta, config);
   const garbage: Garbage = new Garbage(batch, meta, usage, (...header) => keys.releaseFlushed(...header));
-  const projections = new Projections({ ...accounts, garbage, stepLimits });
+  const derivedIndexes = new DerivedIndexes({ ...accounts, garbage, stepLimits });
   const messages: Message[] = [];
-  const data = { ...accounts, headers, log, garbage, projections, messages };
+  const data = { ...accounts, headers, log, garbage, derivedIndexes, messages };
   const keys = new Keyspace(data);
   const databases = new Databases({ ...data, keys });
   const savepoints = new Savepoints(data);
@@ -110,7 +110,7 @@ export function openParts(
     ...data,
     members,
     levels,
-    allowances,
+    rateLimits,
     users,
     guard,
     owners,

@@ -11,21 +11,21 @@ import {
   printRejection,
 } from "@quorate/core";
 import type { Guard } from "../access/guard.ts";
-import type { Owners } from "../access/owners.ts";
+import type { Owner, Owners } from "../access/owners.ts";
+import { SYSTEM } from "../access/principals.ts";
 import type { StepLimits } from "../access/step-limits.ts";
 import type { Users } from "../access/users.ts";
-import { type Budget, UPKEEP_LIMIT } from "../accounts/budget.ts";
+import { BACKGROUND_LIMIT, type Budget, type Meter } from "../accounts/budget.ts";
 import type { Deadlines } from "../accounts/deadlines.ts";
 import type { Meta } from "../accounts/meta.ts";
 import { POSTPONED } from "../accounts/postponed.ts";
-import { moduleOfKind, Records } from "../accounts/records.ts";
+import { moduleOfKind, Records, type RecordsName } from "../accounts/records.ts";
 import { SUBJECTS, type Suspensions } from "../accounts/suspensions.ts";
 import type { Tenants } from "../accounts/tenants.ts";
 import { type ByteString, copyOf } from "../base/byte-string.ts";
 import {
   type Authority,
   arityFits,
-  type KeyAccess,
   type Message,
   NESTING_MAX,
   type ScriptObserver,
@@ -40,24 +40,34 @@ import { decodeLogged } from "../base/logged-command.ts";
 import { Random } from "../base/random.ts";
 import { copyStrings, OK, type Reply, replyBytes } from "../base/reply.ts";
 import { runSteps } from "../base/steps.ts";
-import { type Allowances, NO_MEMBER } from "../cluster/allowances.ts";
 import type { Levels } from "../cluster/levels.ts";
 import type { Members } from "../cluster/members.ts";
+import { NO_MEMBER, type RateLimits } from "../cluster/rate-limits.ts";
 import type { ChangeLog } from "../keys/change-log.ts";
 import type { Databases } from "../keys/databases.ts";
+import type { DerivedIndexes } from "../keys/derived-indexes.ts";
 import type { Garbage } from "../keys/garbage.ts";
 import type { Headers } from "../keys/headers.ts";
 import { ReadCounts } from "../keys/key-uses.ts";
 import type { Keyspace } from "../keys/keyspace.ts";
-import type { Projections } from "../keys/projections.ts";
 import type { Savepoints } from "../keys/savepoints.ts";
 import type { Digests } from "../store/digests.ts";
-import { authorize, denialOf, isAdministrator, isVotedUserChange, keyFilterOf, permitsKey } from "./authorize.ts";
+import { ContextAccess } from "./access.ts";
+import { authorize, isVotedUserChange } from "./authorize.ts";
 import { commandWork, loggedWork } from "./command-work.ts";
-import type { BuiltInModule, CommandDefinition, CommandTable, RecordKind, TableEntry, Watcher } from "./module.ts";
+import type { Access, Membership, UnpaidWork } from "./host.ts";
+import type {
+  BuiltInCommand,
+  BuiltInModule,
+  CommandTable,
+  KernelContext,
+  TableEntry,
+  Watcher,
+} from "./kernel-context.ts";
 import type { KernelParts, OpenParts } from "./parts.ts";
 import { type Executor, failureOf, pipeline } from "./pipeline.ts";
 import { runWithinLimits } from "./run-command.ts";
+import { Scripts } from "./scripts.ts";
 import { commandsWithin } from "./table.ts";
 import type { Outcome, Task, Via } from "./task.ts";
 import type { Execute, Stage, Work } from "./work.ts";
@@ -84,6 +94,7 @@ export interface RunnerOptions {
   /** Empty for the runner of queries. */
   readonly watching?: readonly BuiltInModule[];
   readonly stages: readonly Stage<Runner>[];
+  readonly membershipOf: (context: KernelContext) => Membership;
   readonly skipped?: ReadonlySet<string>;
   readonly observer?: WorkObserver;
 }
@@ -100,7 +111,7 @@ export class Runner implements Executor {
   readonly usage: KernelParts["usage"];
   readonly members: Members;
   readonly levels: Levels;
-  readonly allowances: Allowances;
+  readonly rateLimits: RateLimits;
   readonly users: Users;
   readonly guard: Guard;
   readonly owners: Owners;
@@ -109,9 +120,13 @@ export class Runner implements Executor {
   readonly headers: Headers;
   readonly databases: Databases;
   readonly log: ChangeLog;
-  readonly projections: Projections;
+  readonly derivedIndexes: DerivedIndexes;
   readonly garbage: Garbage;
   readonly savepoints: Savepoints;
+  readonly meter: Meter;
+  readonly access: Access = new ContextAccess(this);
+  readonly membership: Membership;
+  readonly scripts: Scripts;
   readonly cluster: string;
   readonly level: Level;
   /** See `MachineOptions.skip`. */
@@ -151,14 +166,22 @@ export class Runner implements Executor {
   #isInScript = false;
   #random: Random | undefined;
 
-  constructor({ commands, parts, watching = [], stages, skipped = new Set(), observer = {} }: RunnerOptions) {
+  constructor({
+    commands,
+    parts,
+    watching = [],
+    stages,
+    membershipOf,
+    skipped = new Set(),
+    observer = {},
+  }: RunnerOptions) {
     this.#parts = parts;
     this.cluster = parts.members.cluster.id;
     this.level = parts.levels.sealed.level;
     this.commands = commands;
     this.config = parts.config;
     this.digests = parts.digests;
-    this.budget = parts.budget;
+    this.budget = this.meter = parts.budget;
     this.meta = parts.meta;
     this.deadlines = parts.deadlines;
     this.suspensions = parts.suspensions;
@@ -166,7 +189,7 @@ export class Runner implements Executor {
     this.usage = parts.usage;
     this.members = parts.members;
     this.levels = parts.levels;
-    this.allowances = parts.allowances;
+    this.rateLimits = parts.rateLimits;
     this.users = parts.users;
     this.guard = parts.guard;
     this.owners = parts.owners;
@@ -175,13 +198,15 @@ export class Runner implements Executor {
     this.headers = parts.headers;
     this.databases = parts.databases;
     this.log = parts.log;
-    this.projections = parts.projections;
+    this.derivedIndexes = parts.derivedIndexes;
     this.garbage = parts.garbage;
     this.savepoints = parts.savepoints;
     this.skipped = skipped;
     this.#observer = observer;
     this.#pipeline = pipeline(stages, this);
     this.#work = this.#outermost = this.#idle = this.#idleWork(0);
+    this.membership = membershipOf(this);
+    this.scripts = new Scripts(this, (words, author) => observer.script?.(words, author));
     for (const module of watching) if (module.watch) this.watchers.set(module.name, module.watch(this));
   }
 
@@ -206,7 +231,7 @@ export class Runner implements Executor {
   #idleWork(aheadMs: Millis): Work {
     return {
       kind: "",
-      user: "",
+      user: SYSTEM,
       authority: USER_AUTHORITY,
       via: "cluster",
       author: NO_MEMBER,
@@ -216,8 +241,8 @@ export class Runner implements Executor {
       database: 0,
       tenant: 0,
       payer: undefined,
-      grant: "upkeep",
-      limit: UPKEEP_LIMIT,
+      budgetClass: "background",
+      limit: BACKGROUND_LIMIT,
       replyBytesMax: this.config.replyBytesMax,
       command: undefined,
       logged: undefined,
@@ -258,7 +283,7 @@ export class Runner implements Executor {
   }
 
   get isQuery(): boolean {
-    return this.#outermost.grant === "query";
+    return this.#outermost.budgetClass === "query";
   }
 
   get isOutermost(): boolean {
@@ -303,8 +328,8 @@ export class Runner implements Executor {
     this.#ordinal++;
     this.#random = undefined;
     this.workKind = work.command?.entry?.name ?? work.kind;
-    if (work.grant === "query") return;
-    this.projections.transaction++;
+    if (work.budgetClass === "query") return;
+    this.derivedIndexes.transaction++;
     this.#observer.begun?.(this.workName, this.workKind);
   }
 
@@ -321,7 +346,7 @@ export class Runner implements Executor {
   runLogged(envelope: Uint8Array, { aheadMs = 0, author, timestamp }: CommandGroup): Reply {
     const command = decodeLogged(envelope);
     if (isRejection(command)) {
-      this.allowances.spendBytes(author, envelope.length);
+      this.rateLimits.spendBytes(author, envelope.length);
       return errors.invalidCommand.reply(printRejection(command));
     }
     const start = Math.max(this.time, Math.min(timestamp, TIMESTAMP_MAX));
@@ -357,6 +382,10 @@ export class Runner implements Executor {
     return this.#runStored(commandWork(this, located, { ...this.#idle, user, via }, "whole")).reply;
   }
 
+  callAs(owner: Owner, words: readonly ByteString[]): Reply {
+    return this.runAs(this.owners.userOf(owner), "module", words);
+  }
+
   #runStored(work: Work): Outcome {
     const { meta } = this;
     const { revision } = meta;
@@ -367,18 +396,34 @@ export class Runner implements Executor {
     return outcome;
   }
 
+  runUnpaid(run: (work: UnpaidWork) => void): void {
+    const { rateLimits, budget } = this;
+    let steps = 0;
+    run({
+      hasSteps: rateLimits.readyAt(NO_MEMBER) <= this.time,
+      step: (count) => void (steps += count),
+      call: (words) => {
+        const { stepsUsed } = budget;
+        const reply = this.call(words);
+        steps += budget.stepsUsed - stepsUsed;
+        return reply;
+      },
+    });
+    rateLimits.spend(NO_MEMBER, steps);
+  }
+
   bill(member: MemberNumber): void {
     this.#outermost.payer = member;
   }
 
-  records(kind: RecordKind): Records {
+  records(kind: RecordsName): Records {
     const { module, records } = this.#records.get(kind.name) ?? this.#openRecords(kind);
     if (!this.isQuery && this.suspensions.has(SUBJECTS.module(module))) throw errors.moduleSuspended(module);
     this.modulesInUse.add(module);
     return records;
   }
 
-  #openRecords(kind: RecordKind): { readonly module: string; readonly records: Records } {
+  #openRecords(kind: RecordsName): { readonly module: string; readonly records: Records } {
     const [{ deadlines, records }, module] = [this.commands, moduleOfKind(kind)];
     // The release of a dropped user finds only the listed kinds.
     if (kind.hasOwners === true && !records.has(kind.name))
@@ -411,7 +456,7 @@ export class Runner implements Executor {
     found: TableEntry | undefined = this.find(words[0] ?? ""),
     takesTransaction = false,
   ): Reply {
-    if (this.#work.grant === "upkeep") return this.#callFromUpkeep(words, found);
+    if (this.#work.budgetClass === "background") return this.#callFromBackground(words, found);
     const { budget } = this;
     budget.step(CALL_STEPS);
     const before = isPlainRead(found) ? undefined : this.savepoints.save();
@@ -450,11 +495,11 @@ export class Runner implements Executor {
   }
 
   /** Clients choose the data and the functions that such a command meets. So it is a unit with its own limits. */
-  #callFromUpkeep(words: readonly ByteString[], found: TableEntry | undefined): Reply {
+  #callFromBackground(words: readonly ByteString[], found: TableEntry | undefined): Reply {
     const work = this.#work;
     const limit = this.stepLimits.ofCommand(work.user, this.#outermost.payer ?? NO_MEMBER, found?.stepsMax);
     const { database } = this.meta;
-    return this.#execute({ ...work, database, grant: "whole", limit, run: () => this.call(words, found) }).reply;
+    return this.#execute({ ...work, database, budgetClass: "whole", limit, run: () => this.call(words, found) }).reply;
   }
 
   rehearse<T>(run: () => T): T {
@@ -472,32 +517,6 @@ export class Runner implements Executor {
       this.random.restore(chance);
       this.innerReplyBytes = innerReplyBytes;
     }
-  }
-
-  permits(command: TableEntry, words?: readonly ByteString[]): boolean {
-    return denialOf(this, command, words, this.authority) === undefined;
-  }
-
-  permitsKey(command: TableEntry, key: ByteString, access: KeyAccess): boolean {
-    return permitsKey(this, command, key, access);
-  }
-
-  get isAdministrator(): boolean {
-    return isAdministrator(this, this.via);
-  }
-
-  get keyFilter(): ((key: ByteString) => boolean) | undefined {
-    return keyFilterOf(this);
-  }
-
-  useScript(source: ByteString, idOf: (source: ByteString) => ByteString): void {
-    const { allowances, budget, isByzantine } = this;
-    budget.useScript(source);
-    if (isByzantine && !this.isQuery) allowances.spendOnScript(this.author, idOf(source), source.length);
-  }
-
-  reportScriptCall(words: readonly ByteString[]): void {
-    this.#observer.script?.(words, this.author);
   }
 
   publish(message: Message): void {
@@ -543,7 +562,7 @@ export class Runner implements Executor {
     if (Math.max(bytes, this.innerReplyBytes) > replyBytesMax)
       throw new OverBudget(errors.replyTooLarge.reply(replyBytesMax));
     // The digest of the commit covers the replies.
-    if (this.#depth === 0) this.budget.readBytes(bytes);
+    if (this.#depth === 0) this.budget.chargeScan(bytes);
   }
 
   #enterScript(): void {
@@ -569,5 +588,5 @@ const isNestable = ({ flags, name }: TableEntry, authority: Authority): boolean 
   !flags.includes("no-multi") || isVotedUserChange(name, authority);
 
 /** Such a command has nothing to undo. Other reads may call commands that write. */
-const isPlainRead = (command: CommandDefinition | undefined): boolean =>
+const isPlainRead = (command: BuiltInCommand | undefined): boolean =>
   command?.flags.includes("readonly") === true && command.flags.includes("fast");

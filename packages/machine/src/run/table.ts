@@ -1,25 +1,25 @@
 // The table of all commands. Servers, COMMAND DOCS and the command reference use it.
 
 import { invariant, type Level } from "@quorate/core";
-import type { Projection } from "../accounts/meta.ts";
+import type { DerivedIndex } from "../accounts/meta.ts";
 import { type Arguments, NESTING_MAX } from "../base/command.ts";
 import { deriveCategories } from "./categories.ts";
-import {
-  type CommandDefinition,
-  type CommandTable,
-  MODULE_NAME,
-  type Module,
-  type RecordKind,
-  type RegisteredDeadline,
-  type TableEntry,
-} from "./module.ts";
+import type {
+  BuiltInCommand,
+  BuiltInModule,
+  CommandTable,
+  KernelContext,
+  RegisteredDeadline,
+  TableEntry,
+} from "./kernel-context.ts";
+import { MODULE_NAME, type Module, type RecordKind } from "./module.ts";
 
 /** The commands of the services' modules and of the built-in ones, at a feature level. */
-export function tableOf(ofServices: readonly Module[], builtIn: readonly Module[], level: Level): CommandTable {
-  const modules = [...ofServices, ...builtIn];
+export function tableOf(ofServices: readonly Module[], builtIn: readonly BuiltInModule[], level: Level): CommandTable {
+  const modules: readonly BuiltInModule[] = [...ofServices, ...builtIn];
   const table = new Map<string, TableEntry>();
   const deadlines = new Map<string, RegisteredDeadline>();
-  const records = new Map<string, RecordKind>();
+  const records = new Map<string, RecordKind<KernelContext>>();
   for (const [at, module] of modules.entries()) {
     if (!MODULE_NAME.test(module.name))
       throw new TypeError(`a module's name is lower case letters, digits and -: ${module.name}`);
@@ -40,7 +40,8 @@ export function tableOf(ofServices: readonly Module[], builtIn: readonly Module[
         const categories = deriveCategories(command, family);
         // Another user may have replaced the function that an administrator calls.
         const flags = command.flags.includes("admin") ? [...command.flags, "no-script" as const] : command.flags;
-        table.set(name, { ...command, ...origin, flags, family: family.name, categories, isForTenants });
+        const run = command.discardsChanges === true ? withoutChanges(command) : command.run;
+        table.set(name, { ...command, ...origin, run, flags, family: family.name, categories, isForTenants });
       }
     }
   }
@@ -51,10 +52,22 @@ export function tableOf(ofServices: readonly Module[], builtIn: readonly Module[
   return Object.assign(table, { ofServers, readers, modules, deadlines, records });
 }
 
+const withoutChanges =
+  (command: BuiltInCommand): BuiltInCommand["run"] =>
+  (context, args) => {
+    const before = context.savepoints.save();
+    try {
+      return command.run(context, args);
+    } finally {
+      context.savepoints.rollback(before);
+      context.savepoints.release(before);
+    }
+  };
+
 function register<Kind extends { readonly name: string }>(
   kinds: Map<string, Kind>,
   what: string,
-  module: Module,
+  module: BuiltInModule,
   kind: Kind,
 ): void {
   if (!kind.name.startsWith(`${module.name}.`))
@@ -63,9 +76,12 @@ function register<Kind extends { readonly name: string }>(
   kinds.set(kind.name, kind);
 }
 
-export function moduleOfProjection({ modules }: CommandTable, { module: name }: Projection): Module {
+export function moduleOfDerivedIndex({ modules }: CommandTable, { module: name }: DerivedIndex): BuiltInModule {
   const module = modules.find((each) => each.name === name);
-  invariant(module !== undefined, () => `the state has a projection of the module ${name}; start the replica with it`);
+  invariant(
+    module !== undefined,
+    () => `the state has a derived index of the module ${name}; start the replica with it`,
+  );
   return module;
 }
 
@@ -88,7 +104,7 @@ export interface InnerCommand {
  */
 export function commandsWithin(
   commands: CommandTable,
-  outermost: CommandDefinition,
+  outermost: BuiltInCommand,
   outermostArgs: Arguments,
 ): readonly InnerCommand[] {
   const found: InnerCommand[] = [];
@@ -110,12 +126,12 @@ export function commandsWithin(
 }
 
 /** Whether the command, or a command inside it, can increase the size of the state. */
-export function mayGrow(commands: CommandTable, command: CommandDefinition, args: Arguments): boolean {
+export function mayGrow(commands: CommandTable, command: BuiltInCommand, args: Arguments): boolean {
   if (command.flags.includes("grows")) return command.onlyRemoves?.(args) !== true;
   return commandsWithin(commands, command, args).some((inner) => inner.command?.flags.includes("grows"));
 }
 
-/** Whether it can do so through a journal. */
-export function mayGrowJournals(commands: CommandTable, command: CommandDefinition, args: Arguments): boolean {
-  return [{ command }, ...commandsWithin(commands, command, args)].some((each) => each.command?.growsJournals);
+/** Whether it can do so through a change capture. */
+export function mayGrowCaptures(commands: CommandTable, command: BuiltInCommand, args: Arguments): boolean {
+  return [{ command }, ...commandsWithin(commands, command, args)].some((each) => each.command?.growsCaptures);
 }

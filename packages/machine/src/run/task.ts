@@ -1,14 +1,14 @@
 // The terms on which a unit of work runs, and its outcome.
 
 import type { MemberNumber, Millis } from "@quorate/core";
-import type { Grant, StepLimit } from "../accounts/budget.ts";
+import type { BudgetClass, StepLimit } from "../accounts/budget.ts";
 import type { Authority } from "../base/command.ts";
 import type { ErrorReply, Reply } from "../base/reply.ts";
 
 /** The way by which work has come. */
 export type Via = "client" | "script" | "timer" | "vote" | "module" | "server" | "cluster";
 
-/** For whom, and when, a unit of work runs. `CommandContext` describes the fields that it also has. */
+/** For whom, and when, a unit of work runs. `KernelContext` describes the fields that it also has. */
 export interface Origin {
   readonly user: string;
   readonly authority: Authority;
@@ -27,7 +27,7 @@ export interface Terms extends Origin {
   readonly tenant: number;
   /** The member that pays in Byzantine mode. The work may name another one while it runs. */
   payer: MemberNumber | undefined;
-  readonly grant: Grant;
+  readonly budgetClass: BudgetClass;
   readonly limit: StepLimit;
 }
 
@@ -42,5 +42,5 @@ export type Outcome =
   | { readonly kind: "done"; readonly reply: Reply }
   /** The work has not started, or it was undone. It is charged. */
   | { readonly kind: "failed"; readonly reply: ErrorReply; readonly isOverLimit: boolean }
-  /** The commit or the payer has no room. The work was undone, and its author submits it again. */
+  /** The commit budget is spent, or the payer has no steps. The work was undone, and its author submits it again. */
   | { readonly kind: "postponed"; readonly reply: ErrorReply };

@@ -1,9 +1,9 @@
-// A unit of work: a command, a query, a deadline, a hook, or a step of projections, eviction or garbage. Only `pipeline.ts` runs one.
+// A unit of work: a command, a query, a deadline, a hook, or a step of derived indexes, eviction or garbage. Only `pipeline.ts` runs one.
 
 import type { ByteString } from "../base/byte-string.ts";
 import type { LoggedCommand } from "../base/logged-command.ts";
 import type { ErrorReply, Reply } from "../base/reply.ts";
-import type { TableEntry } from "./module.ts";
+import type { TableEntry } from "./kernel-context.ts";
 import type { Outcome, Terms } from "./task.ts";
 
 export interface Work extends Terms {

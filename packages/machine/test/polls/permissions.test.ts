@@ -3,8 +3,8 @@ import { moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { NO_KEYS } from "../../src/base/command.ts";
 import { integer, OK } from "../../src/base/reply.ts";
-import { isApprovedBy } from "../../src/features/votes/authority.ts";
 import { foundOperators } from "../../src/features/votes/operators.ts";
+import type { KernelContext } from "../../src/run/kernel-context.ts";
 import type { CommandDefinition } from "../../src/run/module.ts";
 import { Key, type VoteDriver, withUsers } from "./fixtures.ts";
 
@@ -59,7 +59,7 @@ describe("a panel with a grant", () => {
     driver.as("bob", `VOTE.OPEN own s 1000 THEN 7 ${open}`);
     driver.pass(1);
     expect(approve(driver, 1, "bob")).toBe("failed");
-    expect(driver.machine.census.polls.open).toBe(0);
+    expect(driver.machine.stats.polls.open).toBe(0);
   });
 
   // The check at the opening sees only the outer command.
@@ -201,7 +201,7 @@ describe("a panel of the cluster", () => {
     const approvals: boolean[] = [];
     const found: CommandDefinition["run"] = (context) => {
       foundOperators(
-        context,
+        context as KernelContext,
         keys.map(({ voter }) => voter.slice("key:".length)),
         "all",
       );
@@ -209,7 +209,12 @@ describe("a panel of the cluster", () => {
     };
     const commands: CommandDefinition[] = [
       { ...base, name: "FOUND", run: found },
-      { ...base, name: "PROBE", categories: ["admin"], run: (it) => integer(approvals.push(isApprovedBy(it, NAME))) },
+      {
+        ...base,
+        name: "PROBE",
+        categories: ["admin"],
+        run: (it) => integer(approvals.push(it.access.isApprovedBy(NAME))),
+      },
     ];
     const driver = withUsers({ modules: [moduleOf({ name: "probe", title: "", commands })] });
     driver.cli("FOUND");

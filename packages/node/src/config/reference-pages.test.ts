@@ -58,11 +58,11 @@ describe("docs/reference/metrics.md", () => {
     const transport = () => ({ peers, refused: newRefusalCounters(), handshakes: 0 });
     made.watch({
       status: () => statusReport(),
-      census: () => ({
+      stats: () => ({
         keys: 1,
         leases: 0,
         sessions: 0,
-        projections: { count: 0, bytes: 0 },
+        derivedIndexes: { count: 0, bytes: 0 },
         scripts: 0,
         audit: { admin: { first: 1, last: 0 }, keys: { first: 1, last: 0 }, refused: { first: 1, last: 0 } },
         polls: { panels: 0, open: 0, ended: { approved: 0 } },

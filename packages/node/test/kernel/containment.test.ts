@@ -1,10 +1,11 @@
 // Work that throws at any call of its meter stops no replica, and changes nothing for another tenant.
 
-import { Budget, commandTable } from "@quorate/machine";
+import { commandTable } from "@quorate/machine";
+import { Budget } from "@quorate/machine/internals";
 import { SEED, scaled } from "@quorate/test-kit";
 import { afterEach, expect, it } from "vitest";
 import { EXAMPLES, type Example, FAMILIES, userOf } from "./examples.ts";
-import { DEADLINE_LOADS, hostileUserOf, type Load, UPKEEP_LOADS } from "./loads.ts";
+import { BACKGROUND_LOADS, DEADLINE_LOADS, hostileUserOf, type Load } from "./loads.ts";
 import { DUE_MS, MODULES, World } from "./world.ts";
 
 const { begin, end, step } = Budget.prototype;
@@ -25,7 +26,8 @@ function runWithFault(kind: string, load: Load, faultAt: number) {
     begin(this: Budget, ...args: Parameters<typeof begin>) {
       // The work of `ann` has the same kinds, and must stay intact.
       if (depth++ === 0)
-        isOfKind = args[0] === "upkeep" && world.machine.lastWork.kind === kind && world.machine.lastWork.tenant !== 16;
+        isOfKind =
+          args[0] === "background" && world.machine.lastWork.kind === kind && world.machine.lastWork.tenant !== 16;
       begin.apply(this, args);
     },
     end(this: Budget) {
@@ -49,20 +51,17 @@ const viewOfAnn = (world: World): string[] => [
   world.as("ann", "INCR writes"),
 ];
 
-it("each registered family of commands, and each kind of deadline, hook and projection has an input", () => {
+it("each registered family of commands, and each kind of deadline, hook and derived index has an input", () => {
   expect(FAMILIES.filter((family) => !EXAMPLES.some(({ command }) => command.family === family))).toEqual([]);
   expect(Object.keys(DEADLINE_LOADS).sort()).toEqual([...commandTable(MODULES).deadlines.keys()].sort());
   const { modules } = new World().machine.commands;
   const hooks = modules.flatMap(({ name, endCommit }) => (endCommit ? `${name}.endCommit` : []));
-  expect(Object.keys(UPKEEP_LOADS)).toEqual(expect.arrayContaining(hooks));
+  expect(Object.keys(BACKGROUND_LOADS)).toEqual(expect.arrayContaining(hooks));
   // The loads create indexes and feeds.
-  expect(modules.filter((each) => each.onProjectionDue ?? each.journals).map(({ name }) => name)).toEqual([
-    "redis",
-    "search",
-  ]);
+  expect(modules.filter((each) => each.nextWork ?? each.captures).map(({ name }) => name)).toEqual(["redis", "search"]);
 });
 
-it.each(Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }))(
+it.each(Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }))(
   "work of the kind %s that throws is undone and suspended, and runs after a retry",
   (kind, load) => {
     const { calls } = runWithFault(kind, load, 0);
@@ -74,13 +73,13 @@ it.each(Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }))(
       // While eviction is suspended, the cluster is at `maxmemory` for all tenants.
       if (kind !== "eviction") expect(viewOfAnn(world), `call ${faultAt}`).toEqual(['"1"', "second", "(integer) 1"]);
       // An exception in a stored command is only the error of that command.
-      if (world.machine.census.suspended === 0) continue;
+      if (world.machine.stats.suspended === 0) continue;
       suspensions++;
       expect(world.nextDeadline ?? Infinity, "suspended work asks for no commit").toBeGreaterThan(world.time + 1);
       expect(world.read("root", "WORK.LIST")).toContain(`"${kind}"`);
       expect(world.as("root", "WORK.RETRY 1")).toBe("(integer) 1");
       world.passDeadlines(1000);
-      expect([world.machine.census.suspended, world.machine.isFull, world.machine.scrub()]).toEqual([0, false, true]);
+      expect([world.machine.stats.suspended, world.machine.isFull, world.machine.scrub()]).toEqual([0, false, true]);
     }
     expect(suspensions).toBeGreaterThan(0);
   },
@@ -128,13 +127,13 @@ it.each(FAMILIES)("a command of the family %s that throws is undone", (family) =
       // A transaction or a script can continue after a nested command has failed.
       if (reply.kind === "error" && example.command.within === undefined && example.command.runsScript !== true)
         expect(dataOf(world), what).toEqual(before);
-      expect([world.miscounted(), world.machine.scrub(), world.machine.census.suspended], what).toEqual([[], true, 0]);
+      expect([world.miscounted(), world.machine.scrub(), world.machine.stats.suspended], what).toEqual([[], true, 0]);
     }
   }
 });
 
 it("a module whose hook has failed refuses writes and answers reads, until a retry has sealed its block", () => {
-  const { world } = runWithFault("ledger.endCommit", UPKEEP_LOADS["ledger.endCommit"]!, 1);
+  const { world } = runWithFault("ledger.endCommit", BACKGROUND_LOADS["ledger.endCommit"]!, 1);
   const send = `ETH.SEND ${world.wallet.sign({ to: world.wallet.address }).raw}`;
   const height = () => world.read("root", "ETH.QUERY", "eth_blockNumber", "[]");
   expect(world.as("root", send)).toContain("the module 'ledger' is suspended");
@@ -148,8 +147,8 @@ it("a module whose hook has failed refuses writes and answers reads, until a ret
   expect(height()).toContain("0x2");
 });
 
-it("a feed that has lost its notes starts again with all keys after a retry", () => {
-  const { world } = runWithFault("notes", UPKEEP_LOADS["notes"]!, 1);
+it("a feed that has lost its change records starts again with all keys after a retry", () => {
+  const { world } = runWithFault("change-records", BACKGROUND_LOADS["change-records"]!, 1);
   world.must("root", "WORK.RETRY 1");
   world.passDeadlines(1000);
   const entries = world.read(
@@ -175,5 +174,5 @@ it("an administrator drops a suspended timer together with its record", () => {
 it("a timer that its user cancels is no longer suspended", () => {
   const { world } = runWithFault("timers.run", DEADLINE_LOADS["timers.run"]!, 1);
   world.must("eve", "TIMER.CANCEL k0");
-  expect(world.machine.census.suspended).toBe(0);
+  expect(world.machine.stats.suspended).toBe(0);
 });

@@ -4,11 +4,11 @@ import { SEED, scaled } from "@quorate/test-kit";
 import { encoded } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { copiesOf, EXAMPLES, type Example, grown, subjectsOf, userOf, withWord } from "./examples.ts";
-import { DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf, UPKEEP_LOADS } from "./loads.ts";
+import { BACKGROUND_LOADS, DEADLINE_LOADS, FAMILY_LOADS, hostileUserOf } from "./loads.ts";
 import { DUE_MS, World } from "./world.ts";
 
 const CONFIG = { deadlinesPerCommit: 3, stepsPerCommit: 20_000, reclaimPerCommit: 8 };
-const LOADS = Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS, ...FAMILY_LOADS });
+const LOADS = Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS, ...FAMILY_LOADS });
 const USERS = ["eve", "mallory"];
 
 const dropUsers = (world: World): void => {
@@ -74,7 +74,7 @@ it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %
       if (event === "a removed tenant") expect(keys.filter(isOfTenant), what).toEqual([]);
       if (event === "a removed tenant" || event === "namesakes") {
         expect(keys.filter(isOfFirstUsers), what).toEqual([]);
-        expect(world.machine.census.journals, what).toEqual([]);
+        expect(world.machine.stats.captures, what).toEqual([]);
       }
       if (event === "namesakes") expect(world.read("eve", "TIMER.LIST"), what).toBe("(empty array)");
       world.passDeadlines(11 * DUE_MS);
@@ -82,7 +82,7 @@ it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %
     });
     expect(restarted!.machine.digest, what).toBe(steady!.machine.digest);
     expect(steady!.read("root", "WORK.LIST"), what).toBe("(empty array)");
-    expect([steady!.miscounted(), steady!.machine.census.sessions], what).toEqual([[], 0]);
+    expect([steady!.miscounted(), steady!.machine.stats.sessions], what).toEqual([[], 0]);
   }
 });
 
@@ -106,9 +106,9 @@ it("two writes of a large collection in one commit leave no record after a flush
       keysOfLast(mover).flatMap((source) => {
         const [words] = withWord(mover.lines.slice(-1), source, key);
         world.all("eve", [["FLUSHALL"], ...first.lines.slice(0, -1)]);
-        const { keys } = world.machine.census;
+        const { keys } = world.machine.stats;
         world.all("eve", [words!]);
-        return world.machine.census.keys > keys ? [words!] : [];
+        return world.machine.stats.keys > keys ? [words!] : [];
       }),
     );
     const large = grown(first.lines.slice(0, -1), 1500);

@@ -13,9 +13,11 @@ import {
   packOwner,
   type Reply,
   rangedInteger,
+  SYSTEM,
   sized,
   syntaxError,
   Unpacker,
+  type UnpaidWork,
   unpackOwner,
   varint,
   word,
@@ -97,7 +99,7 @@ export function follow(ledger: Ledger, args: Arguments): Reply {
   const { context } = ledger;
   const { all, key, old, others, stream, topic } = find(ledger, args);
   context.check(appendTo(stream));
-  const owner = context.owners.of(context.user);
+  const owner = context.access.owner;
   write(ledger, key, all, [...others, { topic, stream, length, owner, sequence: old?.sequence ?? 0 }]);
   keepLimit(ledger, [[key, read(ledger, key)]], PER_ADDRESS_MAX);
   if (countOf(ledger) > FOLLOWS_MAX / SHARES) keepLimit(ledger, readAll(ledger), FOLLOWS_MAX);
@@ -106,16 +108,14 @@ export function follow(ledger: Ledger, args: Arguments): Reply {
 
 /** A follow can lose its user without `USER.DROP`, when the cluster gets users or is guarded. It stays until its room is needed. */
 function keepLimit(ledger: Ledger, records: ReturnType<typeof readAll>, limit: number): void {
-  const { isAdministrator, user } = ledger.context;
-  const { owners } = ledger.context;
+  const { access } = ledger.context;
+  const { id, name } = access.owner;
+  const isOwn = ({ owner }: Follow): boolean => owner.id === id && owner.name === name;
   const all = records.flatMap(([, follows]) => follows);
-  if (!isAdministrator && all.filter(({ owner }) => owners.is(owner, user)).length > limit / SHARES)
+  if (!access.isAdministrator && all.filter(isOwn).length > limit / SHARES)
     throw errors.tooManyOwnFollows(FOLLOWS_MAX / SHARES, PER_ADDRESS_MAX / SHARES);
   if (all.length <= limit) return;
-  const hasUser = ({ owner }: Follow): boolean => {
-    const name = owners.userOf(owner);
-    return name === "" || ledger.context.users.idOf(name) !== undefined;
-  };
+  const hasUser = ({ owner }: Follow): boolean => access.exists(owner);
   if (all.every(hasUser)) throw errors.tooManyFollows(FOLLOWS_MAX, PER_ADDRESS_MAX);
   for (const [key, follows] of records)
     if (!follows.every(hasUser)) write(ledger, key, follows, follows.filter(hasUser));
@@ -124,14 +124,9 @@ function keepLimit(ledger: Ledger, records: ReturnType<typeof readAll>, limit: n
 const appendTo = (stream: ByteString): Arguments => ["XADD", stream, "*", "field", "value"];
 
 /** The hook has all permissions. So it checks those of the owner, by the rules for timers. */
-function isPermitted(
-  { commands, owners, users }: CommandContext,
-  { owner, stream }: Follow,
-  step: (count: number) => void,
-): boolean {
-  const user = owners.userOf(owner);
-  const permissions = user === "" ? undefined : users.permissionsOf(user);
-  return permissions?.denialOf(commands.get("xadd")!, appendTo(stream), { step }) === undefined;
+function isPermitted(context: CommandContext, { owner, stream }: Follow, unpaid: UnpaidWork): boolean {
+  const permissions = context.access.permissionsOf(owner);
+  return permissions?.denialOf(context.find("xadd")!, appendTo(stream), unpaid) === undefined;
 }
 
 export function unfollow(ledger: Ledger, args: Arguments): Reply {
@@ -151,7 +146,7 @@ export function dropFollows(ledger: Ledger, user: number): void {
 }
 
 export function listFollows(ledger: Ledger): Reply {
-  const { keyFilter } = ledger.context;
+  const { keyFilter } = ledger.context.access;
   return array(
     readAll(ledger).flatMap(([key, follows]) =>
       follows
@@ -163,13 +158,13 @@ export function listFollows(ledger: Ledger): Reply {
   );
 }
 
-/** A transaction has paid for one copy of each event. Further copies use the allowance that the timers use too. */
-export function copyEvents(ledger: Ledger, block: number, transactions: readonly StoredTransaction[]): void {
-  const { author, time } = ledger.context;
-  const { allowances, budget } = ledger.context;
-  const hasSteps = allowances.readyAt(author) <= time;
-  let unpaidSteps = 0;
-  const countUnpaid = (steps: number): void => void (unpaidSteps += steps);
+/** A transaction has paid for one copy of each event. Further copies use the rate limit that the timers use too. */
+export function copyEvents(
+  ledger: Ledger,
+  block: number,
+  transactions: readonly StoredTransaction[],
+  unpaid: UnpaidWork,
+): void {
   const byAddress = new ByteMap<Follow[]>();
   const permitted = new Map<Follow, boolean>();
   const takesBytes = blockBytes();
@@ -182,19 +177,16 @@ export function copyEvents(ledger: Ledger, block: number, transactions: readonly
       for (const each of follows) {
         if (each.topic !== "" && each.topic !== log.topics[0]) continue;
         each.sequence++;
-        if (!permitted.has(each)) permitted.set(each, isPermitted(ledger.context, each, countUnpaid));
+        if (!permitted.has(each)) permitted.set(each, isPermitted(ledger.context, each, unpaid));
         if (!permitted.get(each)) continue;
         const isPaid = copies++ === 0;
-        if (!(isPaid || hasSteps) || !takesBytes(each.owner, ENTRY_BYTES + 2 * log.data.length)) continue;
+        if (!(isPaid || unpaid.hasSteps) || !takesBytes(each.owner, ENTRY_BYTES + 2 * log.data.length)) continue;
         const place = ["sequence", each.sequence, "block", block, "index", firstLog + at, "transaction", hexOf(hash)];
-        const { stepsUsed } = budget;
-        ledger.context.call(
+        (isPaid ? ledger.context : unpaid).call(
           ["XADD", each.stream, "MAXLEN", "~", each.length, "*", ...place, ...fieldsOf(log)].map(String),
         );
-        if (!isPaid) unpaidSteps += budget.stepsUsed - stepsUsed;
       }
     }
-  allowances.spend(author, unpaidSteps);
   for (const [address, follows] of byAddress)
     if (follows.length > 0) ledger.set(FOLLOWS + address, packFollows(follows));
 }
@@ -205,7 +197,7 @@ function blockBytes(): (owner: Owner, bytes: number) => boolean {
   let total = 0;
   return ({ name }, bytes) => {
     const own = (byUser.get(name) ?? 0) + bytes;
-    if (total + bytes > BLOCK_BYTES_MAX || (name !== "" && own > USER_BLOCK_BYTES_MAX)) return false;
+    if (total + bytes > BLOCK_BYTES_MAX || (name !== SYSTEM && own > USER_BLOCK_BYTES_MAX)) return false;
     byUser.set(name, own);
     total += bytes;
     return true;

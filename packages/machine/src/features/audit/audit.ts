@@ -4,6 +4,7 @@
 // memory for the end of the commit.
 
 import { type MemberNumber, toHex } from "@quorate/core";
+import { SYSTEM, userNameOf } from "../../access/principals.ts";
 import type { Records } from "../../accounts/records.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import type { Arguments } from "../../base/command.ts";
@@ -12,7 +13,7 @@ import { VERBATIM } from "../../base/error-words.ts";
 import { sized, Unpacker, varint } from "../../base/packing.ts";
 import type { ErrorReply } from "../../base/reply.ts";
 import { presentObservers, type Roster } from "../../cluster/members.ts";
-import type { CommandContext, TableEntry, Watcher } from "../../run/module.ts";
+import type { KernelContext, TableEntry, Watcher } from "../../run/kernel-context.ts";
 import type { Via } from "../../run/task.ts";
 import { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./attempts.ts";
 import { isAdministration, isOfReplicas, isRecorded, shownArguments } from "./audited-commands.ts";
@@ -35,7 +36,7 @@ interface CompiledRules {
   readonly freeTest: KeyTest;
 }
 
-const CLUSTER: Cause = { user: "", member: "", via: "cluster" };
+const CLUSTER: Cause = { user: userNameOf(SYSTEM), member: "", via: "cluster" };
 /** The window of time, and the number of refusals in it by member, and by member and user. */
 const REFUSALS_KEY = "q";
 /** Without the guard, a Byzantine member can invent users. */
@@ -49,7 +50,7 @@ const EXPIRIES: ReadonlySet<string> = new Set(["expired", "hexpired"]);
 const FLUSHES: ReadonlySet<string> = new Set(["flushall", "flushdb"]);
 
 export class Audit implements Watcher {
-  readonly #context: CommandContext;
+  readonly #context: KernelContext;
   readonly #records: Records;
   /** Valid while its record is the current one. */
   #compiled: CompiledRules | undefined;
@@ -59,7 +60,7 @@ export class Audit implements Watcher {
   /** Defined from the first refusal of a commit on. */
   #counts: Map<ByteString, number> | undefined;
 
-  constructor(context: CommandContext) {
+  constructor(context: KernelContext) {
     this.#context = context;
     this.#records = context.records(AUDIT);
     this.#roster = context.members.roster;
@@ -92,7 +93,7 @@ export class Audit implements Watcher {
   failed(command: TableEntry | undefined, words: Arguments, database: number, reply: ErrorReply): void {
     const isDenied = DENIAL.test(reply.id ?? "");
     if (command === undefined || !(isDenied || isAdministration(command))) return;
-    if (isOfReplicas(command) && this.#context.user === "") return;
+    if (isOfReplicas(command) && this.#context.user === SYSTEM) return;
     const test = this.#compile()?.freeTest;
     const attempt = isDenied
       ? attemptIn(this.#context.commands, words, test && ((key) => test(database, key)))
@@ -159,7 +160,7 @@ export class Audit implements Watcher {
 
   get #cause(): Cause {
     const { author, authority, user, via } = this.#context;
-    const cause = { user: shownWord(utf8(user)), member: this.#nameOf(author), via };
+    const cause = { user: shownWord(utf8(userNameOf(user))), member: this.#nameOf(author), via };
     return authority.kind === "panel" ? { ...cause, panel: shownWord(authority.panel) } : cause;
   }
 
@@ -219,4 +220,4 @@ function describe(roster: Roster): readonly string[] {
 }
 
 /** For the commands of a commit. */
-export const auditOf = (context: CommandContext): Audit => context.watcherOf(AUDIT.name) as Audit;
+export const auditOf = (context: KernelContext): Audit => context.watcherOf(AUDIT.name) as Audit;

@@ -1,5 +1,6 @@
 // Commands that read the change log.
 
+import { SYSTEM } from "../../access/principals.ts";
 import { rangedInteger, word } from "../../base/arguments.ts";
 import type { ByteString } from "../../base/byte-string.ts";
 import { ALL_KEYS, FIRST_KEY, NO_KEYS } from "../../base/command.ts";
@@ -7,9 +8,9 @@ import { isTenant, keyOfName, tenantOfName, withoutTenant } from "../../base/dat
 import { errors, syntaxError } from "../../base/errors.ts";
 import { array, bulk, integer, NULL, type Reply, replyBytes } from "../../base/reply.ts";
 import type { KeyEntry } from "../../keys/headers.ts";
-import type { CommandContext, CommandFamily, TableEntry } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext, TableEntry } from "../../run/kernel-context.ts";
 
-export const changeCommands: CommandFamily = {
+export const changeCommands: BuiltInFamily = {
   name: "changes",
   title: "Change log",
   isForTenants: true,
@@ -88,14 +89,14 @@ export const changeCommands: CommandFamily = {
       run(context, args) {
         const { commands, keys, user } = context;
         // Replicas run it without a user after each change of a waited key.
-        const readers = user === "" ? undefined : commands.readers;
+        const readers = user === SYSTEM ? undefined : commands.readers;
         return array(
           args.map((key) => {
             const entry = keys.read(key);
             const type = bulk(entry?.type ?? "none");
             if (entry?.type !== "list" && entry?.type !== "zset") return array([type, integer(0)]);
             const reader = readers?.get(entry.type);
-            const isHidden = reader !== undefined && !context.permits(reader);
+            const isHidden = reader !== undefined && !context.access.permits(reader);
             return array([type, isHidden ? NULL : integer(keys.open(entry).index.size)]);
           }),
         );
@@ -151,10 +152,10 @@ export const changeCommands: CommandFamily = {
 
 /** The changes of the user's tenant and keys, with the names that the user knows. A replica reads all changes. */
 function visibleChanges<Change extends { readonly key: ByteString }>(
-  { keyFilter, meta, user }: CommandContext,
+  { access: { keyFilter }, meta, user }: KernelContext,
   changes: readonly Change[],
 ): readonly Change[] {
-  if (user === "") return changes;
+  if (user === SYSTEM) return changes;
   const tenant = isTenant(meta.database) ? meta.database : 0;
   return changes.flatMap((change) => {
     const key = keyOfName(change.key);
@@ -167,7 +168,7 @@ const COUNT_MAX = 10_000;
 const VALUE_BYTES_MAX = 1024 * 1024;
 const ELEMENTS_MAX = 10_000;
 
-function wholeValue(context: CommandContext, key: ByteString, entry: KeyEntry, reader: TableEntry | undefined): Reply {
+function wholeValue(context: KernelContext, key: ByteString, entry: KeyEntry, reader: TableEntry | undefined): Reply {
   if (reader === undefined || entry.body.length > VALUE_BYTES_MAX) return NULL;
   if (entry.trees !== undefined && context.keys.open(entry).index.size > ELEMENTS_MAX) return NULL;
   const value = context.call([reader.name, key, ...reader.readsWhole!.args], reader);

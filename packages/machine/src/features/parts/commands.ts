@@ -1,6 +1,7 @@
 // The commands that replicas write to the log for large commands.
 
 import { isRejection } from "@quorate/core";
+import { SYSTEM } from "../../access/principals.ts";
 import { POSTPONED, RESUME, resume } from "../../accounts/postponed.ts";
 import { memberAsOwner, NO_USER } from "../../accounts/usage.ts";
 import { type ByteString, bytesOf } from "../../base/byte-string.ts";
@@ -8,7 +9,7 @@ import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { errors, wrongArity } from "../../base/errors.ts";
 import { decodeLogged, type LoggedCommand } from "../../base/logged-command.ts";
 import { OK, type Reply } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { addPart, PART_ID_BYTES_MAX, PARTS_MAX, takeParts } from "./parts.ts";
 
 /** A member makes such a command for each part of a client's command. */
@@ -17,13 +18,13 @@ export const PART = "PART";
 const partNumber = (word: ByteString): number => (/^[0-9]{1,9}$/.test(word) ? Number(word) : Number.NaN);
 
 /** Stores a part. Returns the whole command after its last part. */
-function takePart(context: CommandContext, args: Arguments): Reply | LoggedCommand {
+function takePart(context: KernelContext, args: Arguments): Reply | LoggedCommand {
   const { author, budget, config, guard, user } = context;
   const [name = "", numberWord = "", countWord = "", bytes] = args;
   const [number, count] = [partNumber(numberWord), partNumber(countWord)];
   if (bytes === undefined || args.length > 4) return wrongArity(PART).declared;
   // The whole command names its own user, so the sender could act as any other.
-  if (user !== "") return errors.partOfUser.reply();
+  if (user !== SYSTEM) return errors.partOfUser.reply();
   if (name.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
     return errors.invalidPart.reply(PART_ID_BYTES_MAX, PARTS_MAX);
   // Once the parts are taken, the author cannot submit only the last one again.
@@ -41,7 +42,7 @@ function takePart(context: CommandContext, args: Arguments): Reply | LoggedComma
   return command;
 }
 
-export const partCommands: CommandFamily = {
+export const partCommands: BuiltInFamily = {
   name: "parts",
   title: "Large commands",
   commands: [

@@ -1,5 +1,6 @@
 // Commands that enter the hash chain. docs/receipts.md specifies the bytes of an entry.
 
+import { principalOf, userNameOf } from "../../access/principals.ts";
 import { SHA256_BYTES_PER_STEP } from "../../accounts/budget.ts";
 import { rangedInteger } from "../../base/arguments.ts";
 import { joined, textOf, utf8 } from "../../base/byte-string.ts";
@@ -8,7 +9,7 @@ import { type DeclaredErrors, declareErrors } from "../../base/command-error.ts"
 import { packReply } from "../../base/pack-reply.ts";
 import { packList, sized, U48_MAX, Unpacker, varint } from "../../base/packing.ts";
 import { array, bulk, integer, NULL, type Reply, replyBytes } from "../../base/reply.ts";
-import type { CommandContext, CommandFamily } from "../../run/module.ts";
+import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
 import { ENTRY_BYTES_MAX, Receipts } from "./receipts.ts";
 
 const WORDS = {
@@ -22,7 +23,7 @@ const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 /** For the two hashes of a short entry. */
 const APPEND_STEPS = 40;
 
-function run(context: CommandContext, [tag, ...words]: Arguments): Reply {
+function run(context: KernelContext, [tag, ...words]: Arguments): Reply {
   const { index, time, user } = context;
   const { database } = context.meta;
   const checkSize = (bytes: number): void => {
@@ -33,25 +34,30 @@ function run(context: CommandContext, [tag, ...words]: Arguments): Reply {
   checkSize(replyBytes(reply, ENTRY_BYTES_MAX));
   const number = new Receipts(context).length + 1;
   const place = [index, time, database].map(varint).join("");
-  const entry = joined(varint(number) + sized(utf8(user)) + place + sized(tag!) + packList(words) + packReply(reply));
+  const entry = joined(
+    varint(number) + sized(utf8(userNameOf(user))) + place + sized(tag!) + packList(words) + packReply(reply),
+  );
   checkSize(entry.length);
   context.budget.step(APPEND_STEPS + Math.ceil(entry.length / SHA256_BYTES_PER_STEP));
   new Receipts(context).append(entry, context.owners.idOf(user));
   return array([integer(number), reply]);
 }
 
-function get(context: CommandContext, [word]: Arguments): Reply {
-  const { isAdministrator, user } = context;
+function get(context: KernelContext, [word]: Arguments): Reply {
+  const [{ user }, { isAdministrator }] = [context, context.access];
   const number = rangedInteger(word!, 1, U48_MAX);
   const entry = new Receipts(context).entry(number);
   if (entry === undefined) return NULL;
   const name = textOf(new Unpacker(entry, varint(number).length).sized()) ?? "";
-  if (!context.owners.is({ name, id: new Receipts(context).userIdOf(number) }, user) && !isAdministrator)
+  if (
+    !context.owners.is({ name: principalOf(name), id: new Receipts(context).userIdOf(number) }, user) &&
+    !isAdministrator
+  )
     throw errors.receiptForeign(number);
   return bulk(entry);
 }
 
-export const receiptCommands: CommandFamily = {
+export const receiptCommands: BuiltInFamily = {
   name: "receipt",
   title: "Receipts",
   commands: [

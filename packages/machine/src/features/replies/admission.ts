@@ -6,13 +6,14 @@
 // - Without a user, a member can write only the commands that replicas write for themselves.
 
 import { fromHex, type MemberNumber, unsignedCommand, userCommandStatement } from "@quorate/core";
+import { principalOf, SYSTEM } from "../../access/principals.ts";
 import { SIGNATURE_STEPS } from "../../accounts/budget.ts";
 import { byteString, bytesOf } from "../../base/byte-string.ts";
 import { withoutLocation } from "../../base/database-names.ts";
 import { guardErrors as errors } from "../../base/guard-errors.ts";
 import type { LoggedCommand } from "../../base/logged-command.ts";
 import { type Reply, replyBytes } from "../../base/reply.ts";
-import type { CommandContext, TableEntry } from "../../run/module.ts";
+import type { KernelContext, TableEntry } from "../../run/kernel-context.ts";
 import { UsedSignatures } from "./signatures.ts";
 
 /** Each of them changes only what concerns its author, or checks a signature in its words. */
@@ -42,7 +43,7 @@ export type Admission = "signed" | "unsigned" | Reply;
 
 /** `found` is the command in database 0. */
 export function admit(
-  context: CommandContext,
+  context: KernelContext,
   author: MemberNumber,
   command: LoggedCommand,
   found: TableEntry | undefined,
@@ -59,13 +60,13 @@ export function admit(
 }
 
 function admitGuarded(
-  context: CommandContext,
+  context: KernelContext,
   author: MemberNumber,
   command: LoggedCommand,
   found?: TableEntry,
 ): Admission {
   const { session, user } = command;
-  if (user === "") {
+  if (principalOf(user) === SYSTEM) {
     const isOfReplica =
       OF_REPLICAS.has(found?.name ?? "") ||
       found?.flags.includes("self-signed") === true ||
@@ -77,7 +78,7 @@ function admitGuarded(
   return isSigned(context, author, command) ? "signed" : errors.guardSignature.reply();
 }
 
-function isSigned(context: CommandContext, author: MemberNumber, command: LoggedCommand): boolean {
+function isSigned(context: KernelContext, author: MemberNumber, command: LoggedCommand): boolean {
   const { clientSignature, notAfter, user, words } = command;
   if (clientSignature === undefined || notAfter > NOT_AFTER_MAX) return false;
   const { keys } = context.guard.trustOf(user);
@@ -86,7 +87,7 @@ function isSigned(context: CommandContext, author: MemberNumber, command: Logged
   const unsigned = unsignedCommand({ ...command, words: words.map(bytesOf) });
   const statement = userCommandStatement(cluster.id, unsigned);
   return keys.some((key) => {
-    context.allowances.spend(author, SIGNATURE_STEPS);
+    context.rateLimits.spend(author, SIGNATURE_STEPS);
     return cluster.verify(fromHex(key), statement, clientSignature);
   });
 }
@@ -95,7 +96,7 @@ function isSigned(context: CommandContext, author: MemberNumber, command: Logged
  * A session applies each number once. Without one, the state keeps the reply: another member may have copied the command from the
  * block of the client's replica, and may have run it first.
  */
-function unlessUsed(context: CommandContext, { clientSignature, notAfter, session }: LoggedCommand): Admission {
+function unlessUsed(context: KernelContext, { clientSignature, notAfter, session }: LoggedCommand): Admission {
   if (session !== undefined) return "signed";
   if (notAfter > context.time + VALID_MS_MAX) return errors.guardTooEarly.reply(VALID_MS_MAX);
   return new UsedSignatures(context).replyOf(byteString(clientSignature!)) ?? "signed";
@@ -103,7 +104,7 @@ function unlessUsed(context: CommandContext, { clientSignature, notAfter, sessio
 
 /** Call it after a signed command has run, also if it has failed. */
 export function recordUse(
-  context: CommandContext,
+  context: KernelContext,
   { clientSignature, notAfter, session }: LoggedCommand,
   reply: Reply,
 ): void {

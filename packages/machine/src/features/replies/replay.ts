@@ -8,7 +8,7 @@ import { errors } from "../../base/errors.ts";
 import type { ErrorReply } from "../../base/reply.ts";
 import { POSTPONEMENT } from "../../run/pipeline.ts";
 import type { Runner } from "../../run/runner.ts";
-import { SHORT_REPLY_BYTES } from "../../run/stages/reply-room.ts";
+import { SHORT_REPLY_BYTES } from "../../run/stages/reply-budget.ts";
 import { refusal, type Stage, type Work } from "../../run/work.ts";
 import { type Session, Sessions } from "./sessions.ts";
 
@@ -37,7 +37,7 @@ function checkSender({ author, logged, user }: Work, context: Runner, session: S
   if (new Sessions(context).isForeign(session, user)) return errors.foreignSession.reply();
   const { command, isSignedByUser } = logged!;
   if (session.clientKey === "" || isSignedByUser) return undefined;
-  context.allowances.spend(author, SIGNATURE_STEPS);
+  context.rateLimits.spend(author, SIGNATURE_STEPS);
   const { clientSignature, words } = command;
   const unsigned = { ...command, words: words.map(bytesOf) };
   const isSigned =

@@ -9,6 +9,7 @@
 
 import type { Command, Millis } from "@quorate/core";
 import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
+import { SYSTEM } from "../../access/principals.ts";
 import type { Deadline } from "../../accounts/deadlines.ts";
 import { POSTPONED } from "../../accounts/postponed.ts";
 import type { Records } from "../../accounts/records.ts";
@@ -17,7 +18,8 @@ import { errors } from "../../base/errors.ts";
 import { packReply, unpackReply, type VisitValue } from "../../base/pack-reply.ts";
 import { sized, U48_MAX, Unpacker, u48, varint } from "../../base/packing.ts";
 import type { ErrorReply, Reply } from "../../base/reply.ts";
-import type { CommandContext, DeadlineKind, RecordKind } from "../../run/module.ts";
+import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
+import type { RecordKind } from "../../run/module.ts";
 
 export interface Session {
   readonly timeoutMs: number;
@@ -53,11 +55,11 @@ const APPLIED = "a";
 const REJECTED = "r";
 
 export class Sessions {
-  readonly #context: CommandContext;
+  readonly #context: KernelContext;
   readonly #sessions: Records;
   readonly #outcomes: Records;
 
-  constructor(context: CommandContext) {
+  constructor(context: KernelContext) {
     this.#context = context;
     this.#sessions = context.records(SESSIONS);
     this.#outcomes = context.records(OUTCOMES);
@@ -107,7 +109,7 @@ export class Sessions {
 
   /** Whether the session belongs to another user, or to an earlier one of this name. */
   isForeign({ owner }: Session, user: string): boolean {
-    return owner.name !== "" && !this.#context.owners.is(owner, user);
+    return owner.name !== SYSTEM && !this.#context.owners.is(owner, user);
   }
 
   outcome(id: ByteString, sequence: number, visit: VisitValue): SessionOutcome | undefined {
@@ -147,13 +149,13 @@ export class Sessions {
     if (budget.hasReadAll) return POSTPONED;
     const known = this.#outcomes.get(outcomeKey(id, sequence));
     if (known !== undefined) {
-      budget.readOutside(known.length);
+      budget.chargeDiskReadOutside(known.length);
       return known.length > replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known.slice(1));
     }
     const acknowledged = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
     const reply = this.#runNew(id, acknowledged, sequence, start, isLate, run);
-    // Afterwards: a command in parts needs the whole allowance, because it must not be postponed.
-    budget.readOutside(session.replyBytes - acknowledged.replyBytes);
+    // Afterwards: a command in parts needs its whole limits, because it must not be postponed.
+    budget.chargeDiskReadOutside(session.replyBytes - acknowledged.replyBytes);
     return reply;
   }
 
@@ -206,7 +208,7 @@ function outcomeKey(id: ByteString, sequence: number): ByteString {
   return sized(id) + u48(Math.min(sequence, U48_MAX));
 }
 
-export const sessionChecks: DeadlineKind = {
+export const sessionChecks: BuiltInDeadline = {
   name: "replies.idle",
   run: (context, { id }) => new Sessions(context).closeIfIdle(id),
   discard(context, { id }) {

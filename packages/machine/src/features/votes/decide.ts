@@ -6,8 +6,8 @@ import { type Authority, USER_AUTHORITY } from "../../base/command.ts";
 import { shortened } from "../../base/pack-reply.ts";
 import { readU48 } from "../../base/packing.ts";
 import type { ErrorReply } from "../../base/reply.ts";
-import { NO_MEMBER } from "../../cluster/allowances.ts";
-import type { CommandContext, DeadlineKind } from "../../run/module.ts";
+import { NO_MEMBER } from "../../cluster/rate-limits.ts";
+import type { BuiltInDeadline, KernelContext } from "../../run/kernel-context.ts";
 import { runOrAbort } from "../transactions/commands.ts";
 import { authorityOf } from "./authority.ts";
 import { pollErrors } from "./errors.ts";
@@ -33,12 +33,12 @@ type Verdict = "approved" | "rejected" | "expired";
 /** To read the commands of a vote, or to compute its median. The sizes of a vote keep the work below it. */
 const PREPARATION: StepLimit = { steps: MEDIAN_STEPS_MAX, exceeded: pollErrors.voteSteps.reply };
 
-/** `agreed` is the value that has won. If the commit has no room for the work, the deciding ballot is postponed. */
-export function decide(context: CommandContext, poll: Poll, verdict: Verdict, agreed?: ByteString): Ending {
+/** `agreed` is the value that has won. If the commit budget is spent, the deciding ballot is postponed. */
+export function decide(context: KernelContext, poll: Poll, verdict: Verdict, agreed?: ByteString): Ending {
   const { budget } = context;
   const needsMedian = poll.rule === "median" && verdict === "approved";
   const motion = budget.child(PREPARATION, () => readMotion(context, poll.id));
-  if (needsMedian || motion.onApproval.length + motion.onRejection.length > 0) budget.checkRoom();
+  if (needsMedian || motion.onApproval.length + motion.onRejection.length > 0) budget.checkCommitBudget();
   const median = (): ByteString => medianOf(budget, readBallots(context, poll.id), poll.length);
   const result = needsMedian ? budget.child(PREPARATION, median) : agreed;
   // The commands can read the verdict and the result.
@@ -52,10 +52,10 @@ export function decide(context: CommandContext, poll: Poll, verdict: Verdict, ag
 }
 
 /** The member that logs the last ballot states `start`. A Byzantine one must not choose when the keys of the commands expire. */
-const startOf = ({ start, time }: CommandContext, { deadline }: Poll): Millis =>
+const startOf = ({ start, time }: KernelContext, { deadline }: Poll): Millis =>
   Math.max(time, Math.min(start, deadline));
 
-function runCommands(context: CommandContext, poll: Poll, motion: Motion, verdict: Verdict): ErrorReply | undefined {
+function runCommands(context: KernelContext, poll: Poll, motion: Motion, verdict: Verdict): ErrorReply | undefined {
   const commands = verdict === "approved" ? motion.onApproval : motion.onRejection;
   if (commands.length === 0) return undefined;
   const panel = readPanel(context, poll.panel);
@@ -70,7 +70,7 @@ function runCommands(context: CommandContext, poll: Poll, motion: Motion, verdic
     start,
     now: start,
     database: motion.database,
-    grant: "whole",
+    budgetClass: "whole",
     limit: limitOf(context, user, authority),
     run() {
       for (const words of commands) runOrAbort(context, words);
@@ -84,7 +84,7 @@ function runCommands(context: CommandContext, poll: Poll, motion: Motion, verdic
 }
 
 /** A vote gives no user more steps than a command of that user has. No setting lowers the limit of a grant. */
-function limitOf({ config, stepLimits }: CommandContext, user: string, authority: Authority): StepLimit {
+function limitOf({ config, stepLimits }: KernelContext, user: string, authority: Authority): StepLimit {
   const own = stepLimits.ofCommand(user, NO_MEMBER);
   const isGranted = authority.kind === "panel" && authority.rules.length > 0;
   if (!isGranted && own.steps < config.stepsPerVote) return own;
@@ -92,7 +92,7 @@ function limitOf({ config, stepLimits }: CommandContext, user: string, authority
 }
 
 /** The deadline of an open vote decides it. That of a vote that has ended removes it. */
-export const voteEnds: DeadlineKind = {
+export const voteEnds: BuiltInDeadline = {
   name: VOTE_END,
   runsCommands: true,
   run(context, { id }) {

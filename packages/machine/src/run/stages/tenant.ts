@@ -3,8 +3,8 @@ import { accessErrors } from "../../base/access-errors.ts";
 import type { Runner } from "../runner.ts";
 import { refusal, type Stage } from "../work.ts";
 
-/** The kind of the scheduled work of a journal. */
-export const JOURNAL = "journal";
+/** The kind of the scheduled work of a change capture. */
+export const CAPTURE = "change-capture";
 
 /** The author of a block may state any timestamp. A false one gives a tenant at most the steps of this time in advance. */
 const LEAD_MS_MAX = 60_000;
@@ -12,7 +12,7 @@ const LEAD_MS_MAX = 60_000;
 export const tenant: Stage<Runner> = (work, context, next) => {
   if (work.tenant === 0 || !context.isOutermost) return next(work);
   const { budget, tenants } = context;
-  const [paying, isQuery] = [tenants.at(work.tenant), work.grant === "query"];
+  const [paying, isQuery] = [tenants.at(work.tenant), work.budgetClass === "query"];
   if (paying === undefined) return next(work);
   // After an idle period, log time is behind the timestamp of the command. A refusal costs nothing: otherwise clients that repeat
   // their commands would keep the tenant without steps.
@@ -22,8 +22,8 @@ export const tenant: Stage<Runner> = (work, context, next) => {
   const { passiveSteps, stepsUsed } = budget;
   const outcome = next(work);
   const steps = budget.stepsUsed - stepsUsed;
-  const ofJournals = work.kind === JOURNAL ? steps : budget.passiveSteps - passiveSteps;
+  const ofCaptures = work.kind === CAPTURE ? steps : budget.passiveSteps - passiveSteps;
   // Log time stands still while a cluster only reads.
-  tenants.spend(paying, steps, isQuery ? work.now : context.time, isQuery, ofJournals);
+  tenants.spend(paying, steps, isQuery ? work.now : context.time, isQuery, ofCaptures);
   return outcome;
 };

@@ -1,4 +1,4 @@
-// One index: a projection of the kernel with these records, and those of lists.ts.
+// One index: a derived index of the kernel with these records, and those of lists.ts.
 //
 //   a              the aliases
 //   d              the arguments that define the index
@@ -13,10 +13,11 @@ import {
   ByteMap,
   type ByteString,
   type CommandContext,
+  type DerivedIndex,
+  type DerivedIndexRecords,
+  type Entry,
+  type IndexedChange,
   type KeyEntry,
-  type ProjectedChange,
-  type Projection,
-  type ProjectionRecords,
   packList,
   pagesOf,
   readU48,
@@ -62,16 +63,16 @@ let cachedBytes = 0;
 
 export class SearchIndex {
   readonly context: CommandContext;
-  readonly projection: Projection;
+  readonly derivedIndex: DerivedIndex;
   readonly lists: Lists;
-  readonly #records: ProjectionRecords;
+  readonly #records: DerivedIndexRecords;
   #schema: Schema | undefined;
 
-  constructor(context: CommandContext, projection: Projection) {
+  constructor(context: CommandContext, derivedIndex: DerivedIndex) {
     this.context = context;
-    this.projection = projection;
-    this.#records = context.projections.open(projection);
-    this.lists = new Lists(this.#records, context.budget);
+    this.derivedIndex = derivedIndex;
+    this.#records = context.derivedIndexes.open(derivedIndex);
+    this.lists = new Lists(this.#records, context.meter);
   }
 
   get definition(): Arguments {
@@ -86,7 +87,7 @@ export class SearchIndex {
   get schema(): Schema {
     if (this.#schema !== undefined) return this.#schema;
     const record = this.#records.get("d")!;
-    this.context.budget.step(DEFINITION_STEPS_PER_BYTE * record.length);
+    this.context.meter.step(DEFINITION_STEPS_PER_BYTE * record.length);
     this.#schema = schemas.get(record);
     if (this.#schema !== undefined) return this.#schema;
     if (cachedBytes + record.length > CACHED_DEFINITION_BYTES) schemas.clear();
@@ -129,11 +130,11 @@ export class SearchIndex {
   }
 
   /** Returns the work in steps. Only new content can take more than the change allows, so each key can expire and be removed. */
-  follow({ key, entry, kind, stepsMax }: ProjectedChange): number {
+  follow({ key, entry, kind, stepsMax }: IndexedChange): number {
     if (entry === undefined) return this.#remove(key, stepsMax);
     if (kind === "content") return this.update(key, entry);
     const before = this.#document(key);
-    if (kind === "fields") this.context.projections.schedule(this.projection);
+    if (kind === "fields") this.context.derivedIndexes.wake(this.derivedIndex);
     else if (before !== undefined) this.#setDocument(key, before, { ...before, expireAt: entry.expireAt });
     return ENTRY_STEPS;
   }
@@ -144,7 +145,7 @@ export class SearchIndex {
     let work = 0;
     const step = (count = 1): void => {
       work += count;
-      this.context.budget.step(count);
+      this.context.meter.step(count);
     };
     const source = new Source(this.context, entry, { step });
     const entries = isTooLarge ? failure(key, "size") : entriesOf(this.schema, key, source, { step });
@@ -164,16 +165,19 @@ export class SearchIndex {
     if (before.kind !== "indexed" || before.removalSteps <= stepsMax)
       return Math.max(before.removalSteps, this.#setEntries(before.id, before, undefined));
     this.#save(`x${u48(0)}${u48(before.id)}`, varint(before.length));
-    this.context.projections.schedule(this.projection);
+    this.context.derivedIndexes.wake(this.derivedIndex);
     return ENTRY_STEPS;
   }
 
-  /** Removes the entries that one removed document has left. Returns the work in steps; 0 if there is no such document. */
-  purge(): number {
-    const [name, record] = this.#records.range({ from: "x", to: `x${u48(1)}`, limit: 1 })[0] ?? [];
-    if (name === undefined) return 0;
+  /** The record of the first removed document that has left entries. */
+  get removedDocument(): Entry | undefined {
+    return this.#records.range({ from: "x", to: `x${u48(1)}`, limit: 1 })[0];
+  }
+
+  /** Removes the entries of that document. Returns the work in steps. */
+  purge([name, record]: Entry): number {
     this.#records.set(name, undefined);
-    return this.#setEntries(readU48(name, 7), { kind: "indexed", length: new Unpacker(record!).varint() }, undefined);
+    return this.#setEntries(readU48(name, 7), { kind: "indexed", length: new Unpacker(record).varint() }, undefined);
   }
 
   #setEntries(id: number, before: Omit<Entries, "lists"> | undefined, entries: Entries | undefined): number {
@@ -181,7 +185,7 @@ export class SearchIndex {
     const record = (before && this.#records.get(`e${u48(id)}`)) ?? "";
     const old = unpackEntries(record);
     let work = ENTRY_STEPS + lists.size + old.size + (record.length >>> 7);
-    this.context.budget.step(work - ENTRY_STEPS);
+    this.context.meter.step(work - ENTRY_STEPS);
     const change = (name: ByteString, payload: ByteString | undefined): void => {
       work += ENTRY_STEPS + ((payload?.length ?? 0) >>> 7);
       this.lists.set(name, id, payload);
@@ -223,7 +227,7 @@ export class SearchIndex {
 
   /** The first key that must be read again. */
   get staleKey(): ByteString | undefined {
-    return this.#records.range({ from: "r", to: `r${u48(this.context.meta.time + 1)}`, limit: 1 })[0]?.[1];
+    return this.#records.range({ from: "r", to: `r${u48(this.context.time + 1)}`, limit: 1 })[0]?.[1];
   }
 
   /**
@@ -231,8 +235,8 @@ export class SearchIndex {
    * such fields again. It returns the number of words of each expired or removed document, by id.
    */
   expired(): ReadonlyMap<number, number> {
-    const { keys, meta } = this.context;
-    const future = u48(meta.time + 1);
+    const { keys, time } = this.context;
+    const future = u48(time + 1);
     for (const kind of "rx")
       for (const [name] of this.#records.range({ from: kind + future, to: afterPrefix(kind), limit: 1 }))
         keys.checkDeadline(readU48(name, 1));

@@ -1,0 +1,134 @@
+// The background work after the commands of a commit: derived indexes, the hooks of modules, eviction and garbage. Each step is a
+// unit of work. Work that fails would fail in each later commit, so it is suspended.
+
+import type { DerivedIndex } from "../accounts/meta.ts";
+import { SUBJECTS } from "../accounts/suspensions.ts";
+import type { ByteString } from "../base/byte-string.ts";
+import { tenantOf } from "../base/database-names.ts";
+import { Random } from "../base/random.ts";
+import { isCapture, isDue } from "../keys/derived-indexes.ts";
+import { applyReads, Eviction } from "../keys/eviction.ts";
+import type { BuiltInModule, KernelContext } from "./kernel-context.ts";
+import { runTurn } from "./scheduled-work.ts";
+import { CAPTURE } from "./stages/tenant.ts";
+import { moduleOfDerivedIndex } from "./table.ts";
+import type { Task } from "./task.ts";
+
+type Steps = Generator<undefined, void>;
+
+/** To end a schedule, and to call a module. */
+const TURN_STEPS = 100;
+const CHANGE_RECORDS_PER_STEP = 1024;
+/** The kind of the work that hands the change records of a commit to their module. */
+const CHANGE_RECORDS = "change-records";
+
+/** Returns false if the work is suspended, now or since an earlier commit. */
+function run(context: KernelContext, subject: ByteString, task: Task): boolean {
+  const { suspensions } = context;
+  if (suspensions.has(subject)) return false;
+  const outcome = context.runTask(task);
+  if (outcome.kind === "done") return true;
+  const { database = 0, kind } = task;
+  suspensions.add({ subject, kind, tenant: tenantOf(database), commit: context.index, error: outcome.reply });
+  return false;
+}
+
+export type Hook = "begin" | "endCommit";
+
+export const hookTask = (context: KernelContext, module: BuiltInModule, hook: Hook): Task => ({
+  kind: `${module.name}.${hook}`,
+  via: "module",
+  database: 0,
+  run: () => module[hook]?.(context),
+});
+
+/** A module cannot continue without its hook, so a failure suspends all its writes and deadlines. */
+export function runHook(context: KernelContext, module: BuiltInModule, hook: Hook): void {
+  run(context, SUBJECTS.module(module.name), hookTask(context, module, hook));
+}
+
+/** Runs the work that derived indexes have scheduled. The index that has waited longest comes first. The last turn can exceed `stepsMax`. */
+export function* continueDerivedIndexes(context: KernelContext, stepsMax: number): Steps {
+  const { commands, derivedIndexes, time } = context;
+  const due = context.databases
+    .derivedIndexesWhere((each) => isDue(each, time))
+    .sort((one, other) => one.dueAt - other.dueAt);
+  const end = derivedIndexes.steps + stepsMax;
+  for (const { database, id, type } of due) {
+    const takeDue = (): DerivedIndex | undefined => context.databases.visit(database, () => derivedIndexes.takeDue(id));
+    for (let derivedIndex = takeDue(); derivedIndex !== undefined; derivedIndex = takeDue()) {
+      const [taken, module, left] = [
+        derivedIndex,
+        moduleOfDerivedIndex(commands, derivedIndex),
+        end - derivedIndexes.steps,
+      ];
+      run(context, SUBJECTS.derivedIndex(id), {
+        kind: type === "all" ? CAPTURE : "derived-index",
+        database,
+        tenant: tenantOf(database),
+        run() {
+          const work = (isCapture(taken) ? module.captures! : module).nextWork?.(context, taken);
+          const steps = work === undefined ? 0 : runTurn(context, taken, work, left);
+          derivedIndexes.steps += TURN_STEPS + steps;
+        },
+      });
+      yield;
+      if (derivedIndexes.steps >= end) return;
+    }
+  }
+}
+
+/** Hands the change records of the commit to their modules. A capture that was dropped or is suspended loses them. */
+export function* deliverChangeRecords(context: KernelContext): Steps {
+  const { commands } = context;
+  const changeRecordsById = context.derivedIndexes.takeChangeRecords();
+  for (const { database, id } of context.databases.derivedIndexesWhere((each) => changeRecordsById.has(each.id))) {
+    const changeRecords = changeRecordsById.get(id)!;
+    for (let from = 0; from < changeRecords.length; from += CHANGE_RECORDS_PER_STEP) {
+      const to = from + CHANGE_RECORDS_PER_STEP;
+      // The commands that emitted the change records have paid for them.
+      run(context, SUBJECTS.derivedIndex(id), {
+        kind: CHANGE_RECORDS,
+        database,
+        run() {
+          const capture = context.derivedIndexes.all.find((each) => each.id === id)!;
+          moduleOfDerivedIndex(commands, capture).captures!.onChangeRecords(
+            context,
+            capture,
+            changeRecords.slice(from, to),
+            changeRecords[to],
+          );
+        },
+      });
+      yield;
+    }
+  }
+}
+
+/** Adds the reads of a commit to the uses of their keys. */
+export function* countUses(context: KernelContext): Steps {
+  const { reads } = context;
+  while (reads.size > 0) {
+    const page = reads.takePage();
+    run(context, SUBJECTS.eviction, { kind: "eviction", run: () => applyReads(context, page) });
+    yield;
+  }
+}
+
+/** Removes up to `limit` keys, as long as the data exceeds `maxmemory`. `indexSteps` limit the work for their derived indexes. */
+export function* evict(context: KernelContext, seed: string, limit: number, indexSteps: number): Steps {
+  const eviction = new Eviction(context, new Random(seed), limit, indexSteps);
+  const task = { kind: "eviction", run: () => eviction.removeSome() };
+  while (eviction.continues && run(context, SUBJECTS.eviction, task)) yield;
+  eviction.end(context.suspensions.has(SUBJECTS.eviction));
+}
+
+/** Deletes up to about so many records. */
+export function* reclaim(context: KernelContext, records: number): Steps {
+  const { budget, garbage } = context;
+  const left = garbage.begin(records, budget.writtenBytes);
+  if (left === undefined) return;
+  const task = { kind: "garbage", run: () => garbage.reclaim(left) };
+  while (garbage.continues(left) && run(context, SUBJECTS.garbage, task)) yield;
+  garbage.end(left);
+}
