@@ -25,7 +25,15 @@ it.each([0, 1, 2])("a follower refuses an offer of three claims if the one at %i
   }));
   follower.isProven = ({ claim }) => claim.first !== 6 + unproven;
   follower.run(0, 1_000);
-  const offer = { kind: OFFER, id: requests[0]!.id, ...first!, later, isNewest: false, isLast: true, ageMs: 0 } as const;
+  const offer = {
+    kind: OFFER,
+    id: requests[0]!.id,
+    ...first!,
+    later,
+    isNewest: false,
+    isLast: true,
+    ageMs: 0,
+  } as const;
   follower.received(FAULTY, offer, 1);
   expect(blamed).toEqual([FAULTY]);
 });

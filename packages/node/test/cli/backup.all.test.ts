@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
-import { appendFileSync, existsSync } from "node:fs";
+import { appendFileSync, cpSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { RespClient, temporaryDirectory } from "@quorate/test-kit";
+import { RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 
@@ -57,4 +57,28 @@ it("a new cluster starts with the content of a backup, also of one made from the
   appendFileSync(file, "x");
   await expect(quorate("backup", "verify", file)).rejects.toMatchObject({ code: 8 });
   expect(existsSync(`${file}.draft`)).toBe(false);
+});
+
+it("the state of a stopped replica gives no backup if it is older than the replica's newest epoch", async () => {
+  const [node = "", command = ""] = await quorateCommand();
+  const cluster = await startProcessCluster();
+  const client = await RespClient.connect(cluster.redisPort(0));
+  const data = join(cluster.directoryOf(2), "data");
+  const [state, old] = [join(data, "state-1"), temporaryDirectory("state")];
+  await client.run("SET", "a", "1");
+  await (await RespClient.connect(cluster.redisPort(2))).run("GET", "a");
+  await cluster.stop(2);
+  cpSync(state, old, { recursive: true });
+  await cluster.start(2);
+  await client.run("MEMBER.SET", "r1", "STAKE", "2", "FORCE");
+  await waitUntil(async () => (await client.run("SET", "a", "2")) === "OK");
+  const reader = await RespClient.connect(cluster.redisPort(2));
+  await waitUntil(async () => (await reader.run("GET", "a")) === '"2"');
+  await cluster.stop(2);
+  cpSync(old, state, { recursive: true });
+
+  const file = join(temporaryDirectory("backup"), "old.backup");
+  const backup = run(node, [command, "backup", "--config", join(cluster.directoryOf(2), "quorate.yaml"), file]);
+  await expect(backup).rejects.toThrow("lacks commits before epoch 1");
+  expect(existsSync(file)).toBe(false);
 });

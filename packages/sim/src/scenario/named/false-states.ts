@@ -1,27 +1,27 @@
 // A cluster enters Byzantine mode while one member is down. A faulty member reaches that member first, hides the epoch certificate, and supplies
 // a false state under the rule of crash mode. Until the epoch certificate arrives, no rule can protect the member.
 import { type CommitIndex, decodeEpochCertificate, encodeCommand } from "@quorate/core";
+import type { Channel } from "@quorate/engine";
 import {
   ATTEST,
   ATTESTATION,
   decodeCommits,
   decodeFrame,
   decodeMessage,
+  encodeFrame,
   encodeMessage,
   FRONTIER,
   FRONTIER_REQUEST,
-  POSITION,
-  encodeFrame,
   type Frame,
   isSupervisorFrame,
   OFFER,
   PIECE,
+  POSITION,
   READY,
   statementOf,
   TARGET,
   TARGET_REQUEST,
 } from "@quorate/engine/internals";
-import type { Channel } from "@quorate/engine";
 import { byteString, bytesOf } from "@quorate/machine";
 import { type OfferedState, offeredState, ScriptedSource } from "../../adversary/scripted-source.ts";
 import type { TimedFault } from "../../fault/fault.ts";
@@ -349,7 +349,8 @@ const learnerBehindEnd = defineScenario({
 
 const positionOnOtherChannel = defineScenario({
   name: "position-on-other-channel",
-  about: "a member states the new epoch on one channel: its late messages on the other channel still belong to the old epoch",
+  about:
+    "a member states the new epoch on one channel: its late messages on the other channel still belong to the old epoch",
   workload: { ...DEFAULT_WORKLOAD, clients: 0 },
   faults: [{ at: 0, fault: { verb: "change", change: "stake", member: 0 } }],
   chaosMs: [2_000, 2_000],
