@@ -4,8 +4,7 @@ import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
 import type { Divergence } from "./order/divergence.ts";
 import type { GraphRound } from "./order/graph.ts";
-import type { Counters, LogRecord, Read, Ticket } from "./ports.ts";
-import { type CommandWriter } from "./ports.ts";
+import type { CommandWriter, Counters, LogRecord, Read, Ticket } from "./ports.ts";
 import type { OwnCommands } from "./propose/submissions.ts";
 
 /**

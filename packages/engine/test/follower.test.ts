@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { Follower } from "../src/epochs/follower.ts";
-import { type Frame, type FrameOf } from "../src/epochs/frames.ts";
+import type { Frame, FrameOf } from "../src/epochs/frames.ts";
 import { FOLLOW, NO_OFFER, OFFER, PIECE } from "../src/frame-kinds.ts";
 
 const FAULTY = 0;

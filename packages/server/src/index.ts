@@ -71,8 +71,7 @@ export {
 } from "./replica-api.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";
 export type { MissingRoute, Route, RouteSession, RouteSocket } from "./route.ts";
-export type { ConnectionExtension } from "./running-replica.ts";
-export { type RunningReplica } from "./running-replica.ts";
+export type { ConnectionExtension, RunningReplica } from "./running-replica.ts";
 export {
   type ClientControls,
   type ClientServer,

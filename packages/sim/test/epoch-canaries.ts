@@ -53,8 +53,7 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     about: "a removed member leaves as soon as it has the epoch certificate",
     scenario: named("only-member-replaced"),
     sabotage: () => replace(EpochSupervisor.prototype, "hasNextEpochStarted", true),
-    verdict: "no-progress",
-    report: /not quiet/,
+    report: /leaves before a quorum runs epoch 1/,
   },
   {
     name: "no-directory-id",

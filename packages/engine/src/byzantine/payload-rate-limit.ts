@@ -1,5 +1,5 @@
 // Byzantine mode: bounds the commands that each member puts into its blocks. The state machine postpones the commands above a
-// member's allowance, but each replica has received, logged and decoded them by then.
+// member's rate limit, but each replica has received, logged and decoded them by then.
 //
 // An honest author holds its commands back at its own limit, and keeps making empty blocks. Signers wait only at a higher limit, so
 // that delays and restarts do not make an honest author look like a silent one. To wait is always safe.
@@ -11,7 +11,7 @@ import type { Block } from "../dag/block.ts";
 import type { Tuning } from "../options.ts";
 import type { StateMachine } from "../ports.ts";
 
-/** Counted for each command besides its bytes, as in the allowance. */
+/** Counted for each command besides its bytes, as in the rate limit. */
 const COMMAND_BYTES = 256;
 const SIGNER_RATE_FACTOR = 1.25;
 const SIGNER_BURST_FACTOR = 2;
@@ -57,7 +57,7 @@ export class PayloadRateLimit {
     Object.assign(account, { round, owed: Number.isFinite(rate) ? owed : 0, at: now });
   }
 
-  /** The member's share of the allowance. With less than `payloadBytesPerSecondMin`, one block would delay the next for seconds. */
+  /** The member's share of the rate limit. With less than `payloadBytesPerSecondMin`, one block would delay the next for seconds. */
   #bytesPerMs(author: AuthorIndex): number {
     const total = this.#machine.bytesPerSecond ?? Number.POSITIVE_INFINITY;
     const share = (total * this.#committee.stakes[author]!) / this.#totalStake;

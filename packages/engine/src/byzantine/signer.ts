@@ -23,10 +23,10 @@ import { type BlockSignature, keyOf } from "../dag/certificate.ts";
 import { hasMember } from "../dag/mask.ts";
 import { continuesChain } from "../dag/rules.ts";
 import { FETCH, REFUSAL, SIGNATURE } from "../frame-kinds.ts";
-import { type Message } from "../messages.ts";
+import type { Message } from "../messages.ts";
 import { blockCommandsMax } from "../propose/submissions.ts";
 import { SIGNED_RECORD } from "../record-kinds.ts";
-import { type SyncedBlockLog } from "../synced-block-log.ts";
+import type { SyncedBlockLog } from "../synced-block-log.ts";
 import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "../time/cluster-clock.ts";
 import { Joining } from "./joining.ts";
 import type { PayloadRateLimit } from "./payload-rate-limit.ts";
@@ -125,7 +125,7 @@ export class Signer {
 
   /** Takes a proposal. Repeats the signature if the block is signed, and refuses a block that can never be signed. */
   proposed(block: Block, now: Millis): void {
-    // No allowance covers the time to decode and postpone a command. The size of a block alone would allow 65,536 of them.
+    // No rate limit covers the time to decode and postpone a command. The size of a block alone would allow 65,536 of them.
     let isValid = block.commands <= blockCommandsMax(this.#core.committee.members.length);
     block.forEachWeakParent(this.#core.committee.members.length, (round) => {
       if (!this.#core.isInReach(block.round, round)) isValid = false;

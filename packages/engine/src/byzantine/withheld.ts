@@ -6,7 +6,7 @@
 import type { AuthorIndex, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { FETCH } from "../frame-kinds.ts";
-import { type Message } from "../messages.ts";
+import type { Message } from "../messages.ts";
 
 /** A block of an honest author can be late too, and each member sends a copy. So the first request covers few rounds. */
 const ROUNDS_MIN = 8;

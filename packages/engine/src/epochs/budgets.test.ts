@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { ATTEST, FOLLOW, OFFER } from "../frame-kinds.ts";
 import { Attester } from "./attestations.ts";
-import { type Claim, type Frame } from "./frames.ts";
+import type { Claim, Frame } from "./frames.ts";
 import { Source } from "./source.ts";
 
 const RUN_MS = 4000;

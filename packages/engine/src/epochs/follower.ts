@@ -11,7 +11,7 @@ import type { Keys } from "../supervisor-interface.ts";
 import type { Tracer } from "../trace-events.ts";
 import { isProven } from "./attestations.ts";
 import { type EpochChain, stakeOf } from "./epoch-chain.ts";
-import { type Attested, type Claim, type Frame, type FrameOf } from "./frames.ts";
+import type { Attested, Claim, Frame, FrameOf } from "./frames.ts";
 import type { Handover } from "./handover.ts";
 import { decodeCommits, type EpochCommit, type EpochPoint, type History, pointOf } from "./history.ts";
 import type { Batch } from "./relay.ts";

@@ -16,7 +16,7 @@ import {
 import { READY } from "../frame-kinds.ts";
 import type { Keys, SupervisorOptions } from "../supervisor-interface.ts";
 import type { EpochChain } from "./epoch-chain.ts";
-import { type Frame, type FrameOf, type LastCommit } from "./frames.ts";
+import type { Frame, FrameOf, LastCommit } from "./frames.ts";
 
 /** A report is repeated after this time. The time doubles for a learner, because the machine may refuse it for good. */
 const REPEAT_MS_MIN = 250;

@@ -18,7 +18,7 @@ import {
   statementOf,
   suffices,
 } from "./attestations.ts";
-import { type Attested, type Claim, type FrameOf } from "./frames.ts";
+import type { Attested, Claim, FrameOf } from "./frames.ts";
 import type { History } from "./history.ts";
 import type { Relay } from "./relay.ts";
 

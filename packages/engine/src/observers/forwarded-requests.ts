@@ -3,7 +3,7 @@
 // A replica that is behind may not know yet that an observer is removed. So commands wait for a barrier unless the state is recent.
 // Large replies wait until the observer has confirmed the earlier ones, because a link ends if too many bytes wait on it.
 import type { CommitIndex, MemberNumber } from "@quorate/core";
-import { type FrameOf } from "../epochs/frames.ts";
+import type { FrameOf } from "../epochs/frames.ts";
 import type { Peers } from "../epochs/peers.ts";
 import { type FORWARD, FORWARDED } from "../frame-kinds.ts";
 import type { Forwarded, Supervisor, SupervisorPorts } from "../supervisor-interface.ts";

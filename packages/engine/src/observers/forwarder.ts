@@ -5,7 +5,7 @@
 // Commands keep their order, because the upstream changes only while no request is under way. A command is sent again only if the
 // upstream has refused it and all later commands.
 import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
-import { type Frame, type FrameOf } from "../epochs/frames.ts";
+import type { Frame, FrameOf } from "../epochs/frames.ts";
 import { CONFIRM, FORWARD, type FORWARDED } from "../frame-kinds.ts";
 import type { Loop, Read } from "../ports.ts";
 import type { Forwarded } from "../supervisor-interface.ts";

@@ -6,7 +6,7 @@ import type { EpochCore } from "../core.ts";
 import { readPoint, writePoint } from "../messages.ts";
 import type { BlockLog, LogRecord } from "../ports.ts";
 import { CHECKPOINT_RECORD } from "../record-kinds.ts";
-import { type SyncedBlockLog } from "../synced-block-log.ts";
+import type { SyncedBlockLog } from "../synced-block-log.ts";
 import type { CommitPoint } from "./commit.ts";
 
 export interface Checkpoint {

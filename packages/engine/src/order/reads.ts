@@ -21,7 +21,7 @@ import type { EpochCore } from "../core.ts";
 import type { Block } from "../dag/block.ts";
 import { hasMember } from "../dag/mask.ts";
 import { FRONTIER_REQUEST } from "../frame-kinds.ts";
-import { type Message } from "../messages.ts";
+import type { Message } from "../messages.ts";
 import type { Loop, Read } from "../ports.ts";
 
 interface Barrier {

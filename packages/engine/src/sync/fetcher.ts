@@ -3,7 +3,7 @@ import type { AuthorIndex, BlockRef, Millis } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { MissingBlock } from "../dag/block-manager.ts";
 import { FETCH } from "../frame-kinds.ts";
-import { type Message } from "../messages.ts";
+import type { Message } from "../messages.ts";
 
 interface Attempt {
   count: number;

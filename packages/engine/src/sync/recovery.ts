@@ -12,9 +12,9 @@
 import type { AuthorIndex, Millis, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { RECOVERY_REQUEST } from "../frame-kinds.ts";
-import { type Message } from "../messages.ts";
+import type { Message } from "../messages.ts";
 import { RECOVERY_RECORD } from "../record-kinds.ts";
-import { type SyncedBlockLog } from "../synced-block-log.ts";
+import type { SyncedBlockLog } from "../synced-block-log.ts";
 
 /** The second byte of a record of the recovery. */
 const BEGUN = 1;

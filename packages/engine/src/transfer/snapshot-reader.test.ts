@@ -1,7 +1,7 @@
 import { concatBytes, Writer } from "@quorate/core";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { type Place } from "../epochs/frames.ts";
+import type { Place } from "../epochs/frames.ts";
 import { FIRST_PLACE, isBefore, SnapshotReader } from "./snapshot-reader.ts";
 
 const KEYS = fc.uniqueArray(fc.uint8Array({ minLength: 1, maxLength: 3, max: 2 }), { minLength: 1, selector: String });

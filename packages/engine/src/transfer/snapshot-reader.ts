@@ -4,7 +4,7 @@
 // unless an entry of the range has changed.
 
 import { concatBytes, equalBytes, invariant, Reader } from "@quorate/core";
-import { type Place } from "../epochs/frames.ts";
+import type { Place } from "../epochs/frames.ts";
 import type { StateSnapshot } from "../ports.ts";
 
 const NO_BYTES = new Uint8Array(0);

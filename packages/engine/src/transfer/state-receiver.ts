@@ -5,7 +5,7 @@
 //
 // The old state stays in use until the new one is complete. A false, slow or silent source costs only time.
 import type { MemberNumber, Millis } from "@quorate/core";
-import { type Claim } from "../epochs/frames.ts";
+import type { Claim } from "../epochs/frames.ts";
 import type { History } from "../epochs/history.ts";
 import { CHUNKS, NO_TARGET, PAGE, PROGRESS } from "../frame-kinds.ts";
 import type { Tuning } from "../options.ts";

@@ -1,4 +1,4 @@
-import { type Epoch } from "@quorate/core";
+import type { Epoch } from "@quorate/core";
 import { expect, it } from "vitest";
 import { type Frame, STEP_MAX } from "../epochs/frames.ts";
 import { encodePoint } from "../epochs/history.ts";

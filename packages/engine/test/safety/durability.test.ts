@@ -96,15 +96,28 @@ describe("the block log", () => {
     const parents = [1, 2, 3, 4];
     const proposal = (round: number, recovered: boolean) =>
       cluster.proposal(5, round, { parents: round === 1 ? [] : parents, previous: 0, recovered });
-    for (let round = 1; round <= 20; round++) {
+    let round = 1;
+    // The restart comes directly after the deletion, because each later checkpoint would append the signature again.
+    for (; (cluster.records[0]?.round ?? 0) <= signed; round++) {
+      expect(round).toBeLessThan(30);
       if (round === signed) expect(cluster.signs(5, proposal(round, false))).toBe(true);
       for (const author of parents) cluster.sendBlock(author, round, { ...TICK, parents: round === 1 ? [] : parents });
       cluster.runtime.stateDurable(cluster.machine.index);
     }
-    expect(cluster.records[0]!.round).toBeGreaterThan(signed);
     cluster.restart("kill");
     // Without the flag, the proposal states that its author has made no block before.
-    expect([false, true].map((recovered) => cluster.signs(5, proposal(21, recovered)))).toEqual([false, true]);
+    expect([false, true].map((recovered) => cluster.signs(5, proposal(round, recovered)))).toEqual([false, true]);
+  });
+
+  it("keeps the round of the last own block in the checkpoint of a snapshot, which empties the DAG", () => {
+    const [cluster, ahead] = [new ScriptedCluster({ rules: SHORT_LOG }), new ScriptedCluster({ rules: SHORT_LOG })];
+    cluster.sendRounds(1, 3, TICK);
+    ahead.sendRounds(1, 30, TICK);
+    const { round } = cluster.runtime.status();
+    cluster.machine.index = ahead.machine.index;
+    cluster.runtime.restored(ahead.runtime.statePoint!, [], 0);
+    cluster.run();
+    expect(newestCheckpoint(cluster)).toMatchObject({ ownRound: round, point: { index: ahead.machine.index } });
   });
 
   it("keeps the record of a recovery that has not ended", () => {

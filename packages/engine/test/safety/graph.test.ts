@@ -83,6 +83,16 @@ describe("a member", () => {
     expect(cluster.ownBlocks[0]).toMatchObject({ round: 4, previous: 3, recovered: false });
   });
 
+  it("accepts its own blocks after a snapshot only after their parents", () => {
+    const cluster = new ScriptedCluster();
+    cluster.sendRounds(1, 3);
+    cluster.runtime.restored(cluster.runtime.statePoint!, [], 0);
+    cluster.run();
+    expect(cluster.head(0)).toBe(1);
+    cluster.sendRounds(1, 2);
+    expect(cluster.head(0)).toBe(3);
+  });
+
   it("makes no block after a snapshot until it has the blocks for which its last block has voted", () => {
     const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1, 1] });
     cluster.sendBlock(4, 1);

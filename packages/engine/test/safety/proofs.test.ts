@@ -9,7 +9,7 @@ import {
   firstEpoch,
 } from "@quorate/core";
 import { describe, expect, it } from "vitest";
-import { toyKey, toyKeys } from "../../../sim/src/world/toy-crypto.ts";
+import { toyKey, toyKeys } from "@quorate/sim";
 import { isProven, statementOf } from "../../src/epochs/attestations.ts";
 import { EpochChain } from "../../src/epochs/epoch-chain.ts";
 import type { Claim } from "../../src/epochs/frames.ts";

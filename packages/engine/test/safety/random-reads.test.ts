@@ -1,5 +1,5 @@
 // Theorem 3 of docs/safety.md on random DAGs: a read sees each commit that another replica had made when the read began.
-import { createRng } from "@quorate/sim";
+import { type BlockSpec, createRng } from "@quorate/sim";
 import { scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { Reads } from "../../src/order/reads.ts";
@@ -31,6 +31,18 @@ function readAfterWrite(seed: number): number {
   for (run(); seen === undefined && !reader.isComplete; run()) reader.receive();
   if (seen === undefined) return 0;
   expect(seen, `seed ${seed}`).toBeGreaterThanOrEqual(writer.commits.length);
+  // A stale read needs much bad luck, so this also checks the rule itself.
+  const ordered = new Set(reader.commits.flatMap((commit) => commit.blocks.map(({ author, round }) => `${author} ${round}`)));
+  const isSettled = ({ author, hasCommands, round }: BlockSpec): boolean =>
+    !hasCommands || round <= committer.horizon || ordered.has(`${author} ${round}`);
+  const isSatisfied = (member: number): boolean => {
+    const round = blocks.filter((block) => block.round === newest(member));
+    const named = round.find(({ author }) => author === member);
+    const voted = round.filter(({ author }) => author === member || named!.sameRoundVotes.includes(author));
+    return voted.every((block) => [...graph.oracle.historyOf(block)].every(isSettled));
+  };
+  const stake = committee.stakes.reduce((sum, each, member) => sum + (isSatisfied(member) ? each : 0), 0);
+  expect(stake, `seed ${seed}`).toBeGreaterThanOrEqual(committee.thresholds.readQuorum);
   return lacking;
 }
 

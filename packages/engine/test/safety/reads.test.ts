@@ -36,6 +36,8 @@ describe("a read", () => {
     const [first, second] = [beginRead(cluster), beginRead(cluster)];
     first.answer(1, 0);
     expect([first.index, second.index]).toEqual([0, undefined]);
+    first.answer(2, 0);
+    expect(second.index).toBeUndefined();
   });
 
   it("does not join a barrier that has begun", () => {

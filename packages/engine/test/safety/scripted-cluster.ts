@@ -1,7 +1,7 @@
 // One real runtime, member 0, whose other members are played by a test. The test makes their blocks and answers by hand, so it can
 // put the member into the one situation in which a rule matters. The disk keeps only synced records across a loss of power.
 import { type AuthorIndex, type Committee, concatBytes, createCommittee, type Round } from "@quorate/core";
-import { createToyCrypto } from "../../../sim/src/world/toy-crypto.ts";
+import { createToyCrypto } from "@quorate/sim";
 import { Block, headerBytesMax, isProposal, NO_DIGEST, withSignatures, writeHeader } from "../../src/dag/block.ts";
 import { encodeSignatures, isFor } from "../../src/dag/certificate.ts";
 import { addMember, hasMember, type Mask, makeMask } from "../../src/dag/mask.ts";

@@ -40,14 +40,15 @@ describe("a member", () => {
 
   // A mask of members has one word for each 32 of them, and round 1 has no parents. Each check must hold at those edges too.
   it.each([
-    [6, 1],
-    [6, 2],
-    [34, 1],
-  ])("checks the votes for each member in a committee of %i, in round %i", (members, round) => {
+    [6, 1, false],
+    [6, 2, false],
+    [6, 3, true],
+    [34, 1, false],
+  ])("checks the votes in a committee of %i, in round %i, with the flag recovered: %s", (members, round, recovered) => {
     for (const voted of [2, members - 1]) {
       const cluster = new ScriptedCluster({ byzantine: true, stakes: Array.from({ length: members }, () => 1) });
       cluster.sendRounds(1, round - 1);
-      const voting = cluster.proposal(1, round, { votes: [voted] });
+      const voting = cluster.proposal(1, round, { votes: [voted], ...(recovered && { recovered, previous: 0, parents: cluster.others.slice(1) }) });
       expect(cluster.signs(1, voting)).toBe(false);
       for (const author of cluster.others.slice(1)) cluster.sendBlock(author, round);
       expect(cluster.hasSigned(voting)).toBe(true);
@@ -56,6 +57,14 @@ describe("a member", () => {
       expect(cluster.signs(1, cluster.proposal(1, round + 1, { parents }))).toBe(false);
       expect(cluster.signs(1, cluster.proposal(1, round + 1))).toBe(true);
     }
+  });
+
+  it.each([false, true])("checks the parents of a proposal after a gap, with the flag recovered: %s", (recovered) => {
+    const cluster = new ScriptedCluster({ byzantine: true, stakes: [1, 1, 1, 1, 1, 1] });
+    for (const author of [2, 3, 4, 5]) cluster.sendBlock(author, 1);
+    const signs = (parents: readonly number[]) =>
+      cluster.signs(1, cluster.proposal(1, 2, { parents, previous: 0, recovered }));
+    expect([signs([2, 3, 4]), signs([2, 3, 4, 5])]).toEqual([false, true]);
   });
 
   it("signs no proposal with a weak parent that has no certificate", () => {
@@ -148,6 +157,19 @@ describe("a member", () => {
     for (const signer of [2, 3]) cluster.post(signer, cluster.signature(signer, proposals[0]!));
     cluster.run();
     expect([cluster.head(1), cluster.head(2)]).toEqual([1, 0]);
+  });
+
+  it("accepts no block without signatures on the word of a forged successor in a slot that it has filled", () => {
+    const cluster = new ScriptedCluster({ byzantine: true, stakes: [1, 1, 1, 1, 1, 1] });
+    const parents = [2, 3, 4, 5];
+    for (const round of [1, 2]) for (const author of parents) cluster.sendBlock(author, round, round > 1 ? { parents } : {});
+    cluster.sendBlock(1, 3, { parents, previous: 0, recovered: true });
+    const forged = cluster.proposal(1, 2, { parents, previous: 0 });
+    cluster.certified(forged);
+    const { length } = cluster.records.filter(({ round }) => round === 2);
+    cluster.send(2, withoutSignatures(new Block(forged, 6)));
+    cluster.send(2, cluster.certified(cluster.proposal(1, 3), [2]));
+    expect(cluster.records.filter(({ round }) => round === 2).length).toBe(length);
   });
 
   it.each([

@@ -23,7 +23,7 @@ import {
 } from "@quorate/machine";
 import { speaksFor } from "../access/guarded.ts";
 import { type Outcome, PAUSE_MS_MAX, type Words } from "../replica-api.ts";
-import { type RunningReplica } from "../running-replica.ts";
+import type { RunningReplica } from "../running-replica.ts";
 import type { Ending, Entry, Make } from "./entry.ts";
 import { indeterminateText, isPassing, neverSent, notInTime, readFailed, refusalText, spaceRefusal } from "./errors.ts";
 import type { ConnectionHandler, HandlerPipeline } from "./extension.ts";

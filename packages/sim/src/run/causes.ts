@@ -81,6 +81,8 @@ export class Causes {
   /** By digest. */
   readonly #proposals = new Map<string, Proposal>();
   readonly #digests = new WeakMap<Uint8Array, string>();
+  /** The epochs that members have said they run, as "epoch member". */
+  readonly #started = new Set<string>();
   readonly #truncations = new Map<MemberNumber, number>();
 
   constructor(byzantine: readonly MemberNumber[]) {
@@ -126,9 +128,11 @@ export class Causes {
         24,
         `signs the end of epoch ${epoch.epoch} with commit ${durableIndex} of ${index} on its disk`,
       );
-    else if (frame[0] === POSITION && role === "member" && durableIndex < epoch.start) {
+    else if (frame[0] === POSITION && role === "member") {
       const position = decodeFrame(frame);
-      if (position?.kind === POSITION && position.isRunning)
+      if (position?.kind !== POSITION || !position.isRunning) return;
+      this.#started.add(`${epoch.epoch} ${replica.self}`);
+      if (durableIndex < epoch.start)
         this.#fail(replica, 25, `runs epoch ${epoch.epoch} before its first state is durable`);
     } else if (frame[0] === SIGNATURE || frame[0] === FRONTIER || frame[0] === RECOVERY) {
       const message = decodeMessage(frame, epoch.members.length);
@@ -151,6 +155,16 @@ export class Causes {
     if (!isQuorum(epoch, hasSigned))
       this.#fail(replica, 24, `ends epoch ${epoch.epoch} without a quorum of signatures`);
     if (!this.#epochs.has(certificate.next.epoch)) this.#epochs.set(certificate.next.epoch, certificate.next);
+  }
+
+  /** Call it when a member that has lost its seat stops to supply the first state of the next epoch. */
+  left(replica: Replica): void {
+    const { epoch } = replica.runtime!;
+    const hasStarted = (index: AuthorIndex): boolean => {
+      const { number } = epoch.members[index]!;
+      return this.#started.has(`${epoch.epoch} ${number}`) || this.#byzantine.includes(number);
+    };
+    if (!isQuorum(epoch, hasStarted)) this.#fail(replica, 26, `leaves before a quorum runs epoch ${epoch.epoch}`);
   }
 
   /** `highest` is the last commit that any honest replica had applied when the read began. */

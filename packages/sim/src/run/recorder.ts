@@ -121,7 +121,9 @@ export class RunRecorder implements ReplicaObserver {
     this.transfers.refused(self, cause);
   }
 
-  traced({ runtime, self }: Replica, event: TraceEvent, facts: TraceFacts): void {
+  traced(replica: Replica, event: TraceEvent, facts: TraceFacts): void {
+    const { runtime, self } = replica;
+    if (event === "member-retired" || event === "member-became-spare") this.causes.left(replica);
     const { member } = facts;
     this.transfers.traced(self, event, facts);
     if (event === "epoch-ended") this.#noteEpoch(runtime!.epoch);

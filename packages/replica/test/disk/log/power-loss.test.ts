@@ -9,7 +9,7 @@ import { openLog, record, recordsOf } from "./open-log.ts";
 type Act =
   | { readonly kind: "append"; readonly lengths: readonly number[] }
   | { readonly kind: "sync" | "failed-sync"; readonly isNow: boolean }
-  | { readonly kind: "two-syncs"; readonly turns: number }
+  | { readonly kind: "two-syncs"; readonly isNow: boolean; readonly turns: number }
   | { readonly kind: "reclaim"; readonly back: number }
   | { readonly kind: "close" }
   | { readonly kind: "kill" }
@@ -21,7 +21,7 @@ const act: fc.Arbitrary<Act> = fc.oneof(
     arbitrary: fc.record({ kind: fc.constant("append"), lengths: fc.array(fc.nat(900), { maxLength: 6 }) }),
   },
   { weight: 4, arbitrary: fc.record({ kind: fc.constant("sync"), isNow: fc.boolean() }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("two-syncs"), turns: fc.nat(4) }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("two-syncs"), isNow: fc.boolean(), turns: fc.nat(4) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("reclaim"), back: fc.nat(30) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom("close", "kill") }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("failed-sync"), isNow: fc.boolean() }) },
@@ -72,6 +72,18 @@ describe("the block log", () => {
     expect(await recordsOf(await openLog(files.afterPowerLoss(NOTHING_SURVIVES)))).toEqual([record(1), record(2)]);
   });
 
+  it.each(PATHS)("does not end a sync $path before the running sync of the same records", async ({ isNow }) => {
+    const files = new MemoryFiles();
+    const log = await openLog(files);
+    log.append([record(1)]);
+    const first = log.sync();
+    await Promise.resolve();
+    await sync(log, isNow);
+    const lost = files.afterPowerLoss(NOTHING_SURVIVES);
+    expect([log.durable, await recordsOf(await openLog(lost))]).toEqual([1, [record(1)]]);
+    await first;
+  });
+
   it.each(PATHS)("accepts nothing after a sync $path has failed", async ({ isNow }) => {
     const files = new MemoryFiles();
     const log = await openLog(files);
@@ -120,7 +132,8 @@ describe("the block log", () => {
             case "two-syncs": {
               const first = log.sync();
               for (let turn = 0; turn < step.turns; turn++) await Promise.resolve();
-              if (log.syncNow()) expect(log.durable).toBe(model.length);
+              await sync(log, step.isNow);
+              expect(log.durable).toBe(model.length);
               durable = await first;
               break;
             }

@@ -1,4 +1,4 @@
-// Two members send commands as fast as they can. One is honest. The other one is Byzantine: it ignores its allowance, and the
+// Two members send commands as fast as they can. One is honest. The other one is Byzantine: it ignores its rate limit, and the
 // postponement of its commands. The check counts the bytes of their committed blocks.
 import { encodeCommand, type MemberNumber } from "@quorate/core";
 import { BLOCK_KIND, isProposal, readWord } from "@quorate/engine/internals";
@@ -48,7 +48,7 @@ function repeat(run: ScenarioRun, member: MemberNumber, bytes: number): void {
 
 export const fullBlocks: Scenario = defineScenario({
   name: "full-blocks",
-  about: "a Byzantine member fills its blocks; the log takes little more than its allowance, and the others go on",
+  about: "a Byzantine member fills its blocks; the log takes little more than its rate limit, and the others go on",
   stakes: equalStakes(4),
   fault: { crash: 0, byzantine: 1 },
   adversaries: { members: [BYZANTINE], behaviours: [], tuning: { payloadBurstBytes: Number.POSITIVE_INFINITY } },
@@ -83,7 +83,7 @@ export const fullBlocksInTurn: Scenario = {
   ...fullBlocks,
   name: "full-blocks-in-turn",
   about:
-    "a Byzantine member fills its blocks, and leaves out each signer in turn; the log takes less than twice its allowance",
+    "a Byzantine member fills its blocks, and leaves out each signer in turn; the log takes less than twice its rate limit",
   script(run) {
     run.world.network.tamper = (frame, from, to) =>
       from === BYZANTINE && frame[0] === BLOCK_KIND && isProposal(frame) && isLeftOut(frame, to) ? undefined : frame;

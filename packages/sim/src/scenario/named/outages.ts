@@ -8,7 +8,7 @@ import type { Ending } from "../../fault/ending.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { FAST_DISK } from "../../world/disk.ts";
-import { type Gate } from "../../world/network.ts";
+import type { Gate } from "../../world/network.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectEvents, expectNote, expectThat, keepWriting, when } from "./expect.ts";
 
