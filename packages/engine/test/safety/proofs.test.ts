@@ -8,8 +8,8 @@ import {
   type FaultBounds,
   firstEpoch,
 } from "@quorate/core";
-import { describe, expect, it } from "vitest";
 import { toyKey, toyKeys } from "@quorate/sim";
+import { describe, expect, it } from "vitest";
 import { isProven, statementOf } from "../../src/epochs/attestations.ts";
 import { EpochChain } from "../../src/epochs/epoch-chain.ts";
 import type { Claim } from "../../src/epochs/frames.ts";

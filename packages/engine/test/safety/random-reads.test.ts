@@ -32,7 +32,9 @@ function readAfterWrite(seed: number): number {
   if (seen === undefined) return 0;
   expect(seen, `seed ${seed}`).toBeGreaterThanOrEqual(writer.commits.length);
   // A stale read needs much bad luck, so this also checks the rule itself.
-  const ordered = new Set(reader.commits.flatMap((commit) => commit.blocks.map(({ author, round }) => `${author} ${round}`)));
+  const ordered = new Set(
+    reader.commits.flatMap((commit) => commit.blocks.map(({ author, round }) => `${author} ${round}`)),
+  );
   const isSettled = ({ author, hasCommands, round }: BlockSpec): boolean =>
     !hasCommands || round <= committer.horizon || ordered.has(`${author} ${round}`);
   const isSatisfied = (member: number): boolean => {

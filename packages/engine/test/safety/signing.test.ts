@@ -48,7 +48,10 @@ describe("a member", () => {
     for (const voted of [2, members - 1]) {
       const cluster = new ScriptedCluster({ byzantine: true, stakes: Array.from({ length: members }, () => 1) });
       cluster.sendRounds(1, round - 1);
-      const voting = cluster.proposal(1, round, { votes: [voted], ...(recovered && { recovered, previous: 0, parents: cluster.others.slice(1) }) });
+      const voting = cluster.proposal(1, round, {
+        votes: [voted],
+        ...(recovered && { recovered, previous: 0, parents: cluster.others.slice(1) }),
+      });
       expect(cluster.signs(1, voting)).toBe(false);
       for (const author of cluster.others.slice(1)) cluster.sendBlock(author, round);
       expect(cluster.hasSigned(voting)).toBe(true);
@@ -162,7 +165,8 @@ describe("a member", () => {
   it("accepts no block without signatures on the word of a forged successor in a slot that it has filled", () => {
     const cluster = new ScriptedCluster({ byzantine: true, stakes: [1, 1, 1, 1, 1, 1] });
     const parents = [2, 3, 4, 5];
-    for (const round of [1, 2]) for (const author of parents) cluster.sendBlock(author, round, round > 1 ? { parents } : {});
+    for (const round of [1, 2])
+      for (const author of parents) cluster.sendBlock(author, round, round > 1 ? { parents } : {});
     cluster.sendBlock(1, 3, { parents, previous: 0, recovered: true });
     const forged = cluster.proposal(1, 2, { parents, previous: 0 });
     cluster.certified(forged);
