@@ -353,8 +353,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * A replica whose state was corrupt starts with an empty one, which its block log may not reach back to. The block log still has its votes,
-   * so the replica needs no recovery. It waits for a snapshot from which the block log can continue, and only then runs the epoch.
+   * A replica whose state was corrupt starts with an empty one, which its block log may not reach back to. The block log still
+   * has its votes, so the replica needs no recovery. It waits for a snapshot from which the block log can continue, and only then
+   * runs the epoch.
    */
   #checkResumable(): void {
     const { epoch } = this;

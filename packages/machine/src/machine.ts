@@ -1,9 +1,9 @@
 // The state machine of the log. It applies commits, answers queries, and creates and restores snapshots. It is
 // deterministic: equal commits give equal replies, states and digests on all replicas.
 //
-// A commit first runs due deadlines, then its commands, then its background work. Each is a unit of work (run/pipeline.ts). A failed unit is undone
-// without effect on the others. Changes go to the store in batches, each with the commit index and the digests. When the
-// machine is opened again, the log has to supply the commits after the store's index.
+// A commit first runs due deadlines, then its commands, then its background work. Each is a unit of work (run/pipeline.ts). A
+// failed unit is undone without effect on the others. Changes go to the store in batches, each with the commit index and the
+// digests. When the machine is opened again, the log has to supply the commits after the store's index.
 
 import {
   type AppliedCommit,

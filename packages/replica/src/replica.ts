@@ -174,7 +174,10 @@ function checkHeap({ valueBytesMax }: Limits): void {
   ]);
 }
 
-/** Of each command, for the listeners of blocks. A view of each word of a long command would cost more than the rate limit charges for the command. */
+/**
+ * Of each command, for the listeners of blocks. A view of each word of a long command would cost more than the rate limit charges
+ * for the command.
+ */
 const LEADING_WORDS = 2;
 const leadingWord = (bytes: Uint8Array, start: number, end: number, position: number): Uint8Array =>
   position < LEADING_WORDS ? bytes.subarray(start, end) : bytes;

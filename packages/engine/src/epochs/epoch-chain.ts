@@ -56,7 +56,10 @@ export class EpochChain {
    * the key. Otherwise the first epoch. A state from before this epoch needs a proof.
    */
   distrusting: Epoch;
-  /** The digest in the epoch certificate before that epoch. The machine makes it a cryptographic one; other epoch certificates may have a checksum. */
+  /**
+   * The digest in the epoch certificate before that epoch. The machine makes it a cryptographic one; other epoch certificates may
+   * have a checksum.
+   */
   provenDigest: Digest | undefined;
   /** By epoch: its Byzantine bound. */
   readonly bounds: number[] = [];

@@ -36,8 +36,8 @@ export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint
 }
 
 /**
- * The oldest commit from which the block log of an epoch can continue: a checkpoint whose blocks the block log still has. It is 0 if the block log has
- * all blocks of the epoch, and `Infinity` if the block log has deleted all its checkpoints of the epoch.
+ * The oldest commit from which the block log of an epoch can continue: a checkpoint whose blocks the block log still has. It is 0
+ * if the block log has all blocks of the epoch, and `Infinity` if the block log has deleted all its checkpoints of the epoch.
  */
 export function oldestResumable(
   records: readonly LogRecord[],

@@ -310,7 +310,8 @@ export class TargetSearch {
     const { epochs, keys, trace } = this.#ports;
     const statement = targetStatement(keys, epoch.epoch, claim, id);
     const signer = epoch.members.find(({ number }) => number === from);
-    // A member that has missed the epoch certificate may have a false state of the epoch before. So only the epoch certificate proves such a state.
+    // A member that has missed the epoch certificate may have a false state of the epoch before. So only the epoch certificate
+    // proves such a state.
     const isSigned =
       signer !== undefined && claim.last > epoch.start && keys.verify(signer.publicKey, statement, signature);
     if (isSigned || isCertifiedState(epochs, claim)) return { claim, name: toHex(statement), isHeld };

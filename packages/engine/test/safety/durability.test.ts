@@ -92,7 +92,8 @@ describe("the block log", () => {
 
   // The signature lies below, at and above the horizon of a checkpoint.
   it.each([1, 2, 3, 4, 5, 6])("keeps the last signature for an author that is silent after round %i", (signed) => {
-    const cluster = new ScriptedCluster({ byzantine: true, rules: SHORT_LOG, stakes: [1, 1, 1, 1, 1, 1] });
+    const rules = { ...SHORT_LOG, checkpointCommits: 16 };
+    const cluster = new ScriptedCluster({ byzantine: true, rules, stakes: [1, 1, 1, 1, 1, 1] });
     const parents = [1, 2, 3, 4];
     const proposal = (round: number, recovered: boolean) =>
       cluster.proposal(5, round, { parents: round === 1 ? [] : parents, previous: 0, recovered });

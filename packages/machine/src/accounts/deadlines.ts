@@ -1,5 +1,5 @@
-// All deadlines, in log time. Each tenant, owner and kind has a timer queue, in which the deadlines are ordered by time. So timer queues can take
-// turns (run/due-deadlines.ts), and all deadlines of a dropped owner lie behind one prefix.
+// All deadlines, in log time. Each tenant, owner and kind has a timer queue, in which the deadlines are ordered by time. So timer
+// queues can take turns (run/due-deadlines.ts), and all deadlines of a dropped owner lie behind one prefix.
 //
 //   x tenant owner kind time id
 
@@ -51,8 +51,8 @@ export class TimerQueue implements TimerQueueName {
   readonly prefix: ByteString;
   readonly #batch: Batch;
   /**
-   * The times at the start of the timer queue, by key. Locks add and remove the earliest deadline all the time, and to read the timer queue takes
-   * longer than such a command. A deadline that is missing here is not before `#restFrom`.
+   * The times at the start of the timer queue, by key. Locks add and remove the earliest deadline all the time, and to read the
+   * timer queue takes longer than such a command. A deadline that is missing here is not before `#restFrom`.
    */
   readonly #earliest = new Map<ByteString, Millis>();
   /** Undefined after the earliest deadline was removed. */

@@ -174,7 +174,10 @@ export class DerivedIndexes {
     return { count: sizes.length, bytes: sizes.reduce((sum, bytes) => sum + bytes, 0) };
   }
 
-  /** Creates a derived index. The module limits their number and the size of their definitions. It also adds the keys that exist already. */
+  /**
+   * Creates a derived index. The module limits their number and the size of their definitions. It also adds the keys that exist
+   * already.
+   */
   create(definition: Omit<DerivedIndex, "id" | "dueAt">): DerivedIndex {
     // The definition stays in memory, so it must not share the memory of the command's words.
     const derivedIndex = unpack(copyOf(pack({ ...definition, id: ++this.#parts.meta.generation, dueAt: 0 })));
@@ -256,9 +259,9 @@ export class DerivedIndexes {
   }
 
   /**
-   * The size that the output of a change capture may have. The outputs share a limit of their own, as large as `maxmemory` and as the quota of a
-   * tenant. An output also gets an equal share that others have filled; they shrink with their next change records. Until then, the
-   * limit is doubled.
+   * The size that the output of a change capture may have. The outputs share a limit of their own, as large as `maxmemory` and as
+   * the quota of a tenant. An output also gets an equal share that others have filled; they shrink with their next change
+   * records. Until then, the limit is doubled.
    */
   outputBytesMax({ id, output }: DerivedIndex): number {
     if (output === undefined) return Infinity;

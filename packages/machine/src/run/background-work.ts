@@ -47,7 +47,10 @@ export function runHook(context: KernelContext, module: BuiltInModule, hook: Hoo
   run(context, SUBJECTS.module(module.name), hookTask(context, module, hook));
 }
 
-/** Runs the work that derived indexes have scheduled. The index that has waited longest comes first. The last turn can exceed `stepsMax`. */
+/**
+ * Runs the work that derived indexes have scheduled. The index that has waited longest comes first. The last turn can exceed
+ * `stepsMax`.
+ */
 export function* continueDerivedIndexes(context: KernelContext, stepsMax: number): Steps {
   const { commands, derivedIndexes, time } = context;
   const due = context.databases

@@ -81,8 +81,8 @@ export interface Module<Context = CommandContext> {
    */
   onKeyChange?(context: Context, change: IndexedChange): number;
   /**
-   * Returns the next work of a derived index, or undefined if it has none. After `derivedIndexes.wake`, the kernel calls this hook at the end of
-   * commits until it returns undefined. The database of the index is selected.
+   * Returns the next work of a derived index, or undefined if it has none. After `derivedIndexes.wake`, the kernel calls this
+   * hook at the end of commits until it returns undefined. The database of the index is selected.
    */
   nextWork?(context: Context, derivedIndex: DerivedIndex): ScheduledWork | undefined;
   /** For a module that creates change captures. They use these hooks instead of the two above. */
@@ -127,8 +127,8 @@ export interface DeadlineKind<Context = CommandContext> {
   /** `MODULE.WORD`. It is stored with each deadline. */
   readonly name: string;
   /**
-   * It runs commands that users have chosen. So it waits for a commit with budget left, and for the steps of its tenant and of the rate limit
-   * that all such work shares. Other kinds do little work, and wait for neither.
+   * It runs commands that users have chosen. So it waits for a commit with budget left, and for the steps of its tenant and of
+   * the rate limit that all such work shares. Other kinds do little work, and wait for neither.
    */
   readonly runsCommands?: boolean;
   /** Returns the members that may pay for a deadline. The deadline waits until one of them has steps, and not for the shared rate limit. */

@@ -251,7 +251,7 @@ function printOutcome(outcome: Outcome, scenarios: ScenarioRunner): string {
       ],
       ["faults", printCounts(stats.faults)],
       ["Byzantine", printCounts(stats.adversaries)],
-      ["rare paths", printCounts(stats.traceEvents)],
+      ["trace events", printCounts(stats.traceEvents)],
       ["trace", outcome.traceHash],
     ]),
     ...reasons.map((reason) => indented("✗", reason)),

@@ -61,8 +61,8 @@ export type Fault =
       readonly member: AuthorIndex;
     }
   /**
-   * The next so many times that an honest replica reaches the trace event, these faults follow. Their times count from that moment, and their
-   * members from that replica: member 0 is the replica itself.
+   * The next so many times that an honest replica reaches the trace event, these faults follow. Their times count from that
+   * moment, and their members from that replica: member 0 is the replica itself.
    */
   | {
       readonly verb: "aim";

@@ -152,7 +152,10 @@ export function wake(ledger: Ledger, sender: Address, nonce: bigint): void {
   if (parked !== undefined) ledger.records.setDeadline(READY, packHex(sender), ledger.context.time, parked.owner.id);
 }
 
-/** The members that have sent the next parked transaction of a sender. None if the deadline belongs to another user than the transaction. */
+/**
+ * The members that have sent the next parked transaction of a sender. None if the deadline belongs to another user than the
+ * transaction.
+ */
 export function payersOfParked(ledger: Ledger, { id, owner }: Deadline): readonly number[] {
   const sender = hexOf(id);
   const key = parkedKey(sender, new Accounts(ledger).nonce(sender));

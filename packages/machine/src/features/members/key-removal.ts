@@ -1,9 +1,9 @@
 // Prepares a change of the members that takes the seat of a key.
 //
 // The key may be stolen, and a late member may have no other source for the last state of the epoch. The thief can match the
-// checksum of crash mode, so the epoch certificate needs a cryptographic digest. The machine guarantees that digest: if necessary, the last commit
-// of the epoch hashes the whole state. For a large state, that would stop the cluster for too long. So the change waits while ordinary
-// commits hash the state page by page.
+// checksum of crash mode, so the epoch certificate needs a cryptographic digest. The machine guarantees that digest: if
+// necessary, the last commit of the epoch hashes the whole state. For a large state, that would stop the cluster for too long. So
+// the change waits while ordinary commits hash the state page by page.
 import { type Composition, type Millis, removesKey } from "@quorate/core";
 import { dataBytes } from "../../keys/databases.ts";
 import type { KernelContext } from "../../run/kernel-context.ts";

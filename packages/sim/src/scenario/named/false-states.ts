@@ -1,5 +1,6 @@
-// A cluster enters Byzantine mode while one member is down. A faulty member reaches that member first, hides the epoch certificate, and supplies
-// a false state under the rule of crash mode. Until the epoch certificate arrives, no rule can protect the member.
+// A cluster enters Byzantine mode while one member is down. A faulty member reaches that member first, hides the epoch
+// certificate, and supplies a false state under the rule of crash mode. Until the epoch certificate arrives, no rule can protect
+// the member.
 import { type CommitIndex, decodeEpochCertificate, encodeCommand } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
 import {
@@ -71,7 +72,10 @@ function offerAgain(run: ScenarioRun, state: OfferedState, isJoined: boolean): v
   };
 }
 
-/** The faulty member changes a value in the commits that it supplies. A second member has attested that before it had the epoch certificate. */
+/**
+ * The faulty member changes a value in the commits that it supplies. A second member has attested that before it had the epoch
+ * certificate.
+ */
 function forgeCommits(run: ScenarioRun, victim: number): void {
   const { network, replicas } = run.world;
   let offer: Extract<Frame, { readonly kind: typeof OFFER }> | undefined;
