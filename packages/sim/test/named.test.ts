@@ -37,6 +37,7 @@ const SAMPLE = [
   "proof-without-state",
   "proof-without-end",
   "stolen-key-after-end",
+  "stolen-key-between-two-ends",
   "minimum-fault-model",
 ];
 

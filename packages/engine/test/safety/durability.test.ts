@@ -102,7 +102,10 @@ describe("the block log", () => {
     for (; (cluster.records[0]?.round ?? 0) <= signed; round++) {
       expect(round).toBeLessThan(30);
       if (round === signed) expect(cluster.signs(5, proposal(round, false))).toBe(true);
-      for (const author of parents) cluster.sendBlock(author, round, { ...TICK, parents: round === 1 ? [] : parents });
+      const draft = { ...TICK, parents: round === 1 ? [] : parents };
+      // The sync of this signature also makes the newest checkpoint durable.
+      cluster.send(1, cluster.proposal(1, round, draft));
+      for (const author of parents) cluster.sendBlock(author, round, draft);
       cluster.runtime.stateDurable(cluster.machine.index);
     }
     cluster.restart("kill");

@@ -77,6 +77,19 @@ describe("a read", () => {
     expect(read.index).toBe(1);
   });
 
+  it("waits for a block of a low round that has arrived after an unordered block of a higher one", () => {
+    const cluster = new ScriptedCluster(FIVE);
+    cluster.holdsSyncs = true;
+    for (const author of [1, 2, 3]) cluster.sendBlock(author, 1);
+    cluster.sendBlock(3, 2, { parents: [1, 2, 3], tick: true });
+    cluster.sendBlock(4, 1, { tick: true });
+    cluster.sendBlock(1, 2);
+    const read = beginRead(cluster);
+    read.answer(2, 0);
+    read.answer(1, 2);
+    expect(read.index).toBeUndefined();
+  });
+
   it("waits for the votes of its own member too", () => {
     const cluster = new ScriptedCluster(FIVE);
     cluster.sendBlock(4, 1, { tick: true });

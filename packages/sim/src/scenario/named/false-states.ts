@@ -41,17 +41,18 @@ export const FAR_ROUND = 5_000;
 const REFLECT_MS = 5;
 const CHANGE_MODEL: TimedFault = { at: 300, fault: { verb: "change", change: "model", member: 0 } };
 
-export function forgeState({ world }: ScenarioRun, index: CommitIndex): OfferedState {
+export function forgeState({ world }: ScenarioRun, index: CommitIndex, epoch = 0): OfferedState {
   const machine = BASIC_WORKLOAD.createMachine({ id: CLUSTER, first: world.first, verify: () => false });
   const command = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
-  const payload = [encodeCommand({ ...command, words: wordsOf(["SET", "owner", "forged"]) })];
+  // The receipt gives the state a hash chain, whose head a member can attest.
+  const payload = [encodeCommand({ ...command, words: wordsOf(["RECEIPT.RUN", "tag", "SET", "owner", "forged"]) })];
   const groups = [{ author: FAULTY, timestamp: 0, aheadMs: 0, payload }];
   while (machine.index < index)
     machine.apply({ index: machine.index + 1, time: 0, chainDigest: "" }, machine.index === 0 ? groups : []);
   const credits = world.first.members.map(() => 0);
   const anchor = { round: FAR_ROUND, author: FAULTY, covering: [], credits, ownersChanged: false };
   const point = { ...anchor, index, time: 0, digestHigh: 0, digestLow: 0 };
-  return offeredState(machine.snapshot(), { epoch: 0, point });
+  return offeredState(machine.snapshot(), { epoch, point });
 }
 
 /**
@@ -117,7 +118,7 @@ function askForAttestation(run: ScenarioRun): void {
   run.after(700, () => {
     run.note("epoch at the request", victim.runtime!.epoch.epoch);
     noteReadable(run);
-    victim.receive(FAULTY, encodeFrame({ kind: ATTEST, topic: "chain", first: 0, last: 0 }));
+    victim.receive(FAULTY, encodeFrame({ kind: ATTEST, topic: "chain", first: 0, last: 1 }));
     victim.receive(FAULTY, encodeFrame({ kind: TARGET_REQUEST, id: 1, indexMin: 0, step: 128, resumes: false }));
   });
   run.after(900, () => {

@@ -88,7 +88,7 @@ function hasTrueValue({ world }: ScenarioRun): boolean {
   return "reply" in result && replyValue(result.reply) === VALUE;
 }
 
-/** The thief sends the true epoch certificate first, so the victim knows that the key is removed. */
+/** The thief sends the first epoch certificate, and offers its state as a member of the next epoch. */
 function showEnd(run: ScenarioRun, forged: OfferedState, leave: () => void): void {
   const { replicas } = run.world;
   const source = new ScriptedSource(() => forged);
@@ -133,6 +133,18 @@ export const STOLEN_KEYS: readonly Scenario[] = [
     faults: [CRASH],
     event: "snapshot-abandoned",
     attack: showEnd,
+  }),
+  theft({
+    name: "stolen-key-between-two-ends",
+    about:
+      "a member takes a false state from a key that only the next epoch removes: that proof does not count in the next epoch",
+    faults: [CRASH, { at: 200, fault: { verb: "change", change: "stake", member: HONEST[0]! } }],
+    event: "follower-state-discarded",
+    attack(run, { claim }, leave) {
+      // In the epoch that the victim knows, the word of the thief suffices.
+      run.recorder.transfers.checksTargets = false;
+      showEnd(run, forgeState(run, claim.last + 2_000, 1), leave);
+    },
   }),
   theft({
     name: "stolen-key-after-lost-disk",
