@@ -60,13 +60,15 @@ describe("an own block", () => {
 
 describe("the block log", () => {
   it.each([
-    ["the state on the disk is older than the newest checkpoint", 10, false],
-    ["the newest checkpoints are not durable", 1_000, true],
-  ])("keeps the blocks from which a restart derives its commits when %s", (_, durableIndex, holdsSyncs) => {
+    ["the state on the disk is older than the newest checkpoint", 10, false, false],
+    ["the newest checkpoints are not durable", 1_000, true, false],
+    ["the newest checkpoints were appended during the last sync", 1_000, true, true],
+  ])("keeps the blocks from which a restart derives its commits when %s", (_, durableIndex, holdsSyncs, endsSync) => {
     const cluster = new ScriptedCluster({ rules: SHORT_LOG });
     cluster.sendRounds(1, 15, TICK);
     cluster.holdsSyncs = holdsSyncs;
     cluster.sendRounds(16, 40, TICK);
+    if (endsSync) cluster.finishSync();
     const commits = cluster.machine.commits.splice(0).map(({ digest }) => digest);
     const index = Math.min(durableIndex, cluster.machine.index);
     cluster.runtime.stateDurable(index);

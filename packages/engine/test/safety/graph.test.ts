@@ -34,6 +34,16 @@ describe("a member", () => {
     expect(cluster.head(1)).toBe(3);
   });
 
+  it("accepts a block only after its own lost block, if that is a parent", () => {
+    const cluster = new ScriptedCluster();
+    cluster.restart("lost-disk");
+    cluster.sendRounds(1, 1);
+    cluster.sendBlock(1, 2, { parents: [0, 1, 2] });
+    expect(cluster.head(1)).toBe(1);
+    cluster.send(1, cluster.proposal(0, 1));
+    expect(cluster.head(1)).toBe(2);
+  });
+
   it("accepts a block only after the author's previous block has arrived", () => {
     const cluster = new ScriptedCluster();
     cluster.sendBlock(1, 1);

@@ -1,4 +1,4 @@
-// Rules 24 and 27 of docs/safety.md: whose signatures prove the end of an epoch, a commit or a state.
+// Rules 24, 27 and 28 of docs/safety.md: whose signatures prove the end of an epoch, a commit or a state.
 import {
   decodeEpochCertificate,
   type Epoch,
@@ -12,8 +12,11 @@ import { toyKey, toyKeys } from "@quorate/sim";
 import { describe, expect, it } from "vitest";
 import { isProven, statementOf } from "../../src/epochs/attestations.ts";
 import { EpochChain } from "../../src/epochs/epoch-chain.ts";
+import { firstRoundOf } from "../../src/epochs/epoch-ports.ts";
 import type { Claim } from "../../src/epochs/frames.ts";
+import { StateProof } from "../../src/epochs/state-proof.ts";
 import { TARGET } from "../../src/frame-kinds.ts";
+import { CHECKPOINT_RECORD, PROOF_RECORD, TARGET_RECORD } from "../../src/record-kinds.ts";
 import { TargetSearch, targetStatement } from "../../src/transfer/target-search.ts";
 
 const CLUSTER = "51";
@@ -78,6 +81,21 @@ describe.each([CRASH, BYZANTINE])("an epoch certificate with %j", (fault) => {
     epochs.add(certificateOf(end, [1, 2, 4]));
     expect([epochs.distrusting.epoch, epochs.provenDigest]).toEqual([1, "00"]);
   });
+});
+
+it.each([
+  ["a proof", PROOF_RECORD, true],
+  ["a runtime", CHECKPOINT_RECORD, true],
+  ["the target of a snapshot, which may not have replaced the state", TARGET_RECORD, false],
+])("after a restart, the record of %s counts as a proof of the state only if that state was proven", (_, kind, isProof) => {
+  const { end, epochs } = create(CRASH);
+  epochs.add(certificateOf(end, [1, 2, 4]));
+  const proof = new StateProof(epochs, {} as never, () => undefined);
+  const first = firstRoundOf(epochs.epoch);
+  proof.found([{ position: 1, round: first - 1, bytes: Uint8Array.of(kind) }]);
+  expect(proof.isCurrent).toBe(false);
+  proof.found([{ position: 2, round: first, bytes: Uint8Array.of(kind) }]);
+  expect(proof.isCurrent).toBe(isProof);
 });
 
 describe("in the second epoch of a cluster with a Byzantine member", () => {

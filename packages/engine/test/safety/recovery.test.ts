@@ -64,6 +64,13 @@ describe("a member that has lost its disk", () => {
     expect(answers(cluster)).toBe(2);
   });
 
+  it("does not end its recovery with a sync for a signature", () => {
+    const cluster = afterLoss({ byzantine: true });
+    for (const member of cluster.others) reply(cluster, member, 5);
+    cluster.sendRounds(6, 7);
+    expect([cluster.signs(1, cluster.proposal(1, 8)), answers(cluster)]).toEqual([true, 0]);
+  });
+
   it.each(["asks", "waits for its round", "writes its first block"])(
     "asks again if it restarts while it %s",
     (step) => {
@@ -115,6 +122,13 @@ describe("a member that has lost its disk", () => {
       expect(cluster.signs(1, cluster.proposal(1, 10))).toBe(true);
     },
   );
+});
+
+it("a member answers a recovery with its proposal, whose certificate the lost disk may have had", () => {
+  const cluster = new ScriptedCluster({ byzantine: true });
+  cluster.sendBlock(1, 1);
+  cluster.send(2, { kind: RECOVERY_REQUEST, needsRounds: false });
+  expect([cluster.head(0), cluster.messages(RECOVERY)[0]?.round]).toEqual([0, 1]);
 });
 
 it("a member that gets an own block which its block log lacks begins a recovery", () => {

@@ -405,6 +405,12 @@ const falsePages = treacherousSource(
   1,
 );
 
+const lateFalsePages = treacherousSource(
+  { name: "late-false-pages", about: "a false page arrives after a true one: the two do not prove each other" },
+  (frame) => (frame.kind === PAGE ? { frame: { ...frame, isLast: true }, afterMs: 50 } : undefined),
+  1,
+);
+
 const stallingSource = treacherousSource(
   {
     name: "stalling-source",
@@ -510,6 +516,7 @@ export const ATTACKS: readonly Scenario[] = [
   leftOutBlock,
   falseChunks,
   falsePages,
+  lateFalsePages,
   stallingSource,
   unconfirmedPieces,
   silentSource,

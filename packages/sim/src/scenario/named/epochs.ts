@@ -1,6 +1,6 @@
 // Changes of the members, with faults in the middle of the hand-over.
 
-import type { MemberNumber } from "@quorate/core";
+import { encodeCommand, type MemberNumber } from "@quorate/core";
 import { BLOCK_KIND, FOLLOW, firstRoundOf, isSupervisorFrame, READY } from "@quorate/engine/internals";
 import { staysDown } from "../../fault/ending.ts";
 import type { Fault, TimedFault } from "../../fault/fault.ts";
@@ -488,7 +488,30 @@ export function crashDuringHandover(action: number, members: readonly MemberNumb
   });
 }
 
+const removedWithoutLastCommit = defineScenario({
+  name: "removed-without-last-commit",
+  about: "a member is removed, and misses the commit with its command: it reports the outcome as unknown",
+  workload: NO_CLIENTS,
+  faults: [change(300, "remove", C)],
+  chaosMs: [1_500, 1_500],
+  script(run) {
+    const { network, replicas } = run.world;
+    const fields = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
+    run.after(250, () => {
+      network.tamper = (frame, _, to) => (to === C && frame[0] === BLOCK_KIND ? undefined : frame);
+      const command = encodeCommand({ ...fields, words: wordsOf(["SET", "key", "applied"]) });
+      replicas[C]!.submit(command, ({ kind }) => run.note(kind, 1));
+    });
+  },
+  check: (run) => [
+    ...expectThat(!run.notes.has("failed"), "safety", "a command has failed although a commit contains it"),
+    ...expectNote(run, "unknown", { least: 1 }),
+    ...expectMembers(run, [A, B]),
+  ],
+});
+
 export const EPOCHS: readonly Scenario[] = [
+  removedWithoutLastCommit,
   growAndShrink,
   allReplaced,
   staleLearner,
