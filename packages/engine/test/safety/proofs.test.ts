@@ -87,16 +87,19 @@ it.each([
   ["a proof", PROOF_RECORD, true],
   ["a runtime", CHECKPOINT_RECORD, true],
   ["the target of a snapshot, which may not have replaced the state", TARGET_RECORD, false],
-])("after a restart, the record of %s counts as a proof of the state only if that state was proven", (_, kind, isProof) => {
-  const { end, epochs } = create(CRASH);
-  epochs.add(certificateOf(end, [1, 2, 4]));
-  const proof = new StateProof(epochs, {} as never, () => undefined);
-  const first = firstRoundOf(epochs.epoch);
-  proof.found([{ position: 1, round: first - 1, bytes: Uint8Array.of(kind) }]);
-  expect(proof.isCurrent).toBe(false);
-  proof.found([{ position: 2, round: first, bytes: Uint8Array.of(kind) }]);
-  expect(proof.isCurrent).toBe(isProof);
-});
+])(
+  "after a restart, the record of %s counts as a proof of the state only if that state was proven",
+  (_, kind, isProof) => {
+    const { end, epochs } = create(CRASH);
+    epochs.add(certificateOf(end, [1, 2, 4]));
+    const proof = new StateProof(epochs, {} as never, () => undefined);
+    const first = firstRoundOf(epochs.epoch);
+    proof.found([{ position: 1, round: first - 1, bytes: Uint8Array.of(kind) }]);
+    expect(proof.isCurrent).toBe(false);
+    proof.found([{ position: 2, round: first, bytes: Uint8Array.of(kind) }]);
+    expect(proof.isCurrent).toBe(isProof);
+  },
+);
 
 describe("in the second epoch of a cluster with a Byzantine member", () => {
   const { end, epochs } = create(BYZANTINE);
