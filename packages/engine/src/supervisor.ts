@@ -359,15 +359,22 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
    */
   #checkResumable(): void {
     const { epoch } = this;
-    const blockLog = blockLogOf(epoch, this.#ports.blockLog, () => undefined);
-    const limits = { gcDepth: this.#options.rules.gcDepth, members: epoch.members.length };
-    this.#resumableIndex = oldestResumable(recordsOf(epoch, this.#records), blockLog, limits);
     const { index, membership } = this.#history;
+    this.#resumableIndex = this.#oldestResumable(epoch);
     const lacksCheckpoint = index < this.#resumableIndex && membership.epoch <= epoch.epoch;
-    // A runtime starts only when the first state of its epoch is durable. So a state of an earlier epoch is an old copy.
-    if (!(lacksCheckpoint || hasRunAfter(membership, this.#records)) || this.isStateDiscarded) return;
+    // A runtime starts only when the first state of its epoch is durable. So a state of an earlier epoch is an old copy. Between the
+    // certificate and that start, the checkpoints of the state's own epoch can show the same.
+    const ownIndex = membership.epoch < epoch.epoch ? this.#oldestResumable(membership) : 0;
+    const isOldCopy = hasRunAfter(membership, this.#records) || (index < ownIndex && Number.isFinite(ownIndex));
+    if (!(lacksCheckpoint || isOldCopy) || this.isStateDiscarded) return;
     this.#trace("state-behind-log", { commit: index, needed: Math.max(this.#resumableIndex, epoch.start) });
     this.#follower.discardState();
+  }
+
+  #oldestResumable(epoch: Epoch): CommitIndex {
+    const blockLog = blockLogOf(epoch, this.#ports.blockLog, () => undefined);
+    const limits = { gcDepth: this.#options.rules.gcDepth, members: epoch.members.length };
+    return oldestResumable(recordsOf(epoch, this.#records), blockLog, limits);
   }
 
   stop(): void {

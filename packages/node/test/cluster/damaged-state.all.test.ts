@@ -159,7 +159,7 @@ it.each([
     await shortenLogs(cluster);
     if (endsEpoch) {
       await write(cluster.replica(0), "MEMBER.SET r1 STAKE 2 FORCE");
-      // The new epoch stays idle, so it has no block.
+      // The new epoch stays idle, so it has no block. The replica may even stop before it has begun to run that epoch.
       await waitUntil(() => cluster.replica(2).status().epoch === 1 && cluster.replica(2).status().ready);
     }
     for (const member of [2, 1, 0]) await cluster.stop(member);
