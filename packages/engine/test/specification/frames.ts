@@ -2,6 +2,7 @@
 import { toHex } from "@quorate/core";
 import * as frames from "../../src/epochs/frames.ts";
 import { encodePoint } from "../../src/epochs/history.ts";
+import * as kinds from "../../src/frame-kinds.ts";
 import * as messages from "../../src/messages.ts";
 
 const signature = new Uint8Array(64).fill(7);
@@ -19,14 +20,17 @@ const place = { key: bytes, skip: 200 };
 const question = { topic: "chain", first: 0, last: 200 } as const;
 const clocks = { wall: 1e12, count: 1e12 };
 
+type Kinds = typeof kinds;
+
 /** The type needs one entry for each kind. */
-type Samples<Item extends { readonly kind: number }, Kinds> = {
-  readonly [Name in keyof Kinds as Kinds[Name] extends Item["kind"]
-    ? Exclude<Name, "GONE" | `${string}_MAX`>
-    : never]: Omit<Extract<Item, { readonly kind: Kinds[Name] }>, "kind">;
+type Samples<Item extends { readonly kind: number }> = {
+  readonly [Name in keyof Kinds as Kinds[Name] extends Item["kind"] ? Name : never]: Omit<
+    Extract<Item, { readonly kind: Kinds[Name] }>,
+    "kind"
+  >;
 };
 
-const MESSAGES: Samples<messages.Message, typeof messages> = {
+const MESSAGES: Samples<messages.Message> = {
   HEADS: { ...clocks, rounds, majority: clocks, sentAt: 5, echo: 4, heldMs: 0.5, digestIndex: 200, digest },
   WANT: { rounds, position: 200, parts: 8 },
   SYNC_DONE: { outcome: messages.MORE, position: 200 },
@@ -39,7 +43,7 @@ const MESSAGES: Samples<messages.Message, typeof messages> = {
   REFUSAL: { round: 300 },
 };
 
-const FRAMES: Samples<frames.Frame, typeof frames> = {
+const FRAMES: Samples<frames.Frame> = {
   POSITION: { epoch: 200, isRunning: true },
   EPOCH_CERTIFICATE: { certificate: bytes },
   EPOCH_SIGNATURE: { epoch: 200, signature },
@@ -81,10 +85,10 @@ const FRAMES: Samples<frames.Frame, typeof frames> = {
   CHOICE: { id: 200, last: 300 },
 };
 
-const encodeAll = <Item>(samples: object, kinds: Record<string, unknown>, encode: (item: Item) => Uint8Array) =>
-  Object.entries(samples).map(([name, fields]) => ({ name, bytes: toHex(encode({ ...fields, kind: kinds[name] })) }));
+const encodeAll = <Item>(samples: object, encode: (item: Item) => Uint8Array) =>
+  Object.entries(samples).map(([name, fields]) => ({
+    name,
+    bytes: toHex(encode({ ...fields, kind: kinds[name as keyof Kinds] })),
+  }));
 
-export const SAMPLE_FRAMES = [
-  ...encodeAll(MESSAGES, messages, messages.encodeMessage),
-  ...encodeAll(FRAMES, frames, frames.encodeFrame),
-];
+export const SAMPLE_FRAMES = [...encodeAll(MESSAGES, messages.encodeMessage), ...encodeAll(FRAMES, frames.encodeFrame)];

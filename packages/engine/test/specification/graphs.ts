@@ -81,7 +81,7 @@ class BlockWriter {
 
   add(spec: BlockSpec): Uint8Array {
     const content = this.#content(spec);
-    const block = this.#accept(content);
+    const block = this.#certify(content);
     this.#digests.set(`${spec.round} ${spec.author}`, this.#signers.hash(content));
     return block;
   }
@@ -103,23 +103,25 @@ class BlockWriter {
       return content;
     };
     const malformed = {
-      "another epoch": this.#accept(changed(4, 1)),
-      "an unknown flag": this.#accept(changed(1, 16)),
-      "a wrong number of commands": this.#accept(changed(24, 4)),
-      "no quorum of parents": this.#accept(this.#content({ ...next, previous: 0, recovered: true, strongParents: [] })),
-      "a vote that is not kept": this.#accept(
+      "another epoch": this.#certify(changed(4, 1)),
+      "an unknown flag": this.#certify(changed(1, 16)),
+      "a wrong number of commands": this.#certify(changed(24, 4)),
+      "no quorum of parents": this.#certify(
+        this.#content({ ...next, previous: 0, recovered: true, strongParents: [] }),
+      ),
+      "a vote that is not kept": this.#certify(
         this.#content({ ...next, strongParents: sameRoundVotes.filter((member) => member !== other) }),
       ),
-      "two parents of one author": this.#accept(
+      "two parents of one author": this.#certify(
         this.#content({ ...next, weakParents: [{ author: other, round: round - 1 }] }),
       ),
     };
     if (this.#committee.fault.byzantine === 0) return { malformed, forged: {} };
     const content = this.#content(next);
-    const flipped = this.#accept(content);
+    const flipped = this.#certify(content);
     flipped[flipped.length - 3]! ^= 1;
     const forged = {
-      "signers without a quorum": this.#accept(content, this.#signers.quorum(this.#rng).slice(0, -1)),
+      "signers without a quorum": this.#certify(content, this.#signers.quorum(this.#rng).slice(0, -1)),
       "a false signature": flipped,
       "the certificate of another block": withSignatures(
         content,
@@ -158,7 +160,7 @@ class BlockWriter {
     return concatBytes([bytes.subarray(start), ...payload]);
   }
 
-  #accept(content: Uint8Array, authors = this.#signers.quorum(this.#rng)): Uint8Array {
+  #certify(content: Uint8Array, authors = this.#signers.quorum(this.#rng)): Uint8Array {
     return this.#committee.fault.byzantine === 0
       ? content
       : withSignatures(content, this.#certificate(content, authors));
