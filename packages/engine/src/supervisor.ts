@@ -1063,7 +1063,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const { keys, links, blockLog, loop, machine } = this.#ports;
     const { rules, tuning } = this.#options;
     const origin = last && { index: epoch.start, time: last.time, digest: last.digest };
-    const isCurrent = (): boolean => this.#running === running;
+    const isCurrent = (): boolean => this.#phase === running;
     const runtime = createRuntime(
       { committee, self: epoch.members.indexOf(self), rules, tuning, origin, level: machine.levelOfEpoch(epoch.epoch) },
       {

@@ -107,7 +107,7 @@ export class Reads {
       }
       for (const barrier of this.#barriers) if (barrier.resendAt <= now) this.#ask(barrier, now);
     }
-    if (applied === undefined) return;
+    if (applied === undefined || this.#passed.length === 0) return;
     invariant(applied >= this.#passedCommit, "rule 21: a read is answered from a state before its barrier");
     // Remove each read before its answer, so that the queue does not keep replies in memory.
     while (this.#passed.length > 0 && loop.now() < now + ANSWER_MS_MAX) this.#passed.shift()!.ready();
