@@ -20,7 +20,8 @@ const place = { key: bytes, skip: 200 };
 const question = { topic: "chain", first: 0, last: 200 } as const;
 const clocks = { wall: 1e12, count: 1e12 };
 
-type Kinds = typeof kinds;
+const KINDS = { ...kinds };
+type Kinds = typeof KINDS;
 
 /** The type needs one entry for each kind. */
 type Samples<Item extends { readonly kind: number }> = {
@@ -88,7 +89,7 @@ const FRAMES: Samples<frames.Frame> = {
 const encodeAll = <Item>(samples: object, encode: (item: Item) => Uint8Array) =>
   Object.entries(samples).map(([name, fields]) => ({
     name,
-    bytes: toHex(encode({ ...fields, kind: kinds[name as keyof Kinds] })),
+    bytes: toHex(encode({ ...fields, kind: KINDS[name as keyof Kinds] })),
   }));
 
 export const SAMPLE_FRAMES = [...encodeAll(MESSAGES, messages.encodeMessage), ...encodeAll(FRAMES, frames.encodeFrame)];
