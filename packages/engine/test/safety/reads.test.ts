@@ -119,14 +119,19 @@ describe("a read", () => {
     expect(read.index).toBe(cluster.runtime.status().commitIndex);
   });
 
-  it("gets no answer from a state that includes the last commit of the epoch, and no later commit is applied", () => {
-    const cluster = new ScriptedCluster();
-    cluster.machine.sealedAt = 1;
-    const read = beginRead(cluster);
-    cluster.sendRounds(1, 4, { tick: true });
-    read.answer(1, 1);
-    expect([read.index, cluster.machine.index]).toEqual([undefined, 1]);
-  });
+  // With a later commit, the barrier itself would wait for ever.
+  it.each([false, true])(
+    "gets no answer from a state that includes the last commit of the epoch; with later commits: %s",
+    (tick) => {
+      const cluster = new ScriptedCluster();
+      cluster.machine.sealedAt = 1;
+      const read = beginRead(cluster);
+      cluster.sendBlock(1, 1, { tick: true });
+      cluster.sendRounds(1, 4, { tick });
+      read.answer(1, 1);
+      expect([read.index, cluster.machine.index]).toEqual([undefined, 1]);
+    },
+  );
 });
 
 describe("a member answers a barrier", () => {
