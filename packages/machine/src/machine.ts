@@ -446,8 +446,8 @@ export class Machine {
   }
 
   /**
-   * Runs a read with the permissions of `user`, who is named as in a command of the log. It changes nothing, so an exception
-   * becomes its error reply. Only a store that cannot be read throws.
+   * Runs a read with the permissions of `user`; the empty name stands for `SYSTEM`. A read changes nothing, so the machine turns
+   * an exception into an error reply. Only a store that cannot be read throws.
    *
    * `wall` is the log time that a commit would have now. If a deadline has passed by `wall` but not by log time, the result is that
    * deadline: repeat the query once log time has passed it. `aheadMs` is as in `CommandGroup`.

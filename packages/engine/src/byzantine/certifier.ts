@@ -80,7 +80,7 @@ export class Certifier {
 
   /**
    * Takes a proposal only from its author (safety.md, rule 11). A proposal has no signature, so only the authenticated link proves
-   * who made it. Otherwise one Byzantine member could get a block certified in an honest member's name. That block would cast votes
+   * its author. Otherwise one Byzantine member could get a block certified in an honest member's name. That block would cast votes
    * of which the honest member knows nothing when it answers a read barrier, and would carry commands with that member's rights.
    */
   #receiveProposal(block: Block, from: AuthorIndex, now: Millis): void {

@@ -130,8 +130,8 @@ export class Committer {
   }
 
   /**
-   * Whether the slot of this block makes no commit, whatever the decision on it (safety.md, rule 8). Such a slot is passed without
-   * a decision. Otherwise an idle cluster would need two further rounds for each undecided slot, and these would have new slots.
+   * Whether this block's slot makes no commit, even if a replica commits it (safety.md, rule 8). The committer passes such a slot
+   * undecided. Otherwise an idle cluster would need two further rounds for each undecided slot, and these would have new slots.
    *
    * The DAG has the whole history of the block, and all of that history lies in lower rounds. So if the block is empty and no lower
    * block is unordered, a replica that commits the slot finds nothing to order either. If a lower block is unordered, it may be in

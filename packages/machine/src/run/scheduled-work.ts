@@ -1,4 +1,4 @@
-// Decides when the work that a module has scheduled may run, and who pays for it. A module only describes that work.
+// The kernel decides when the scheduled work of a module may run, and which member pays for it. The module only describes that work.
 
 import type { MemberNumber, Millis } from "@quorate/core";
 import { SYSTEM } from "../access/principals.ts";
