@@ -1,0 +1,508 @@
+// The prices of built-in functions and operators. Only counted code calls this file; `table.ts` of `@quorate/instrument` says where.
+//
+// A function either counts a value and returns it, or replaces the built-in function of its name. Memory is counted before it is
+// allocated, unless the result has a small bound. The build knows no types, so a method of another class can have the name of a built-in
+// one. Such a method has counted code of its own, and is called as it is.
+import { charge, counters, runningTally } from "./tally.ts";
+
+export { counters, empty } from "./tally.ts";
+
+// biome-ignore lint/suspicious/noExplicitAny: counted code passes values of any type
+type Any = any;
+
+const { isArray } = Array;
+const { isView } = ArrayBuffer;
+
+const STRING_BYTES = 32;
+const ARRAY_BYTES = 48;
+const VIEW_BYTES = 192;
+const POINTER_BYTES = 8;
+/** An element of an array that grows, and an entry of a hash table. While V8 grows one, it has both the old and the new memory. */
+const PUSHED_BYTES = 20;
+const ENTRY_BYTES = 88;
+/** Shorter strings are compared or hashed in the time of a tick or two. */
+const SHORT_LENGTH = 64;
+/** An exception records the stack, and unwinding leaves optimized code. */
+const CATCH_TICKS = 512;
+/** To print or parse a number. */
+const NUMBER_TICKS = 16;
+
+const positive = (count: number): number => (count > 0 ? Math.floor(count) : 0);
+const isList = (value: Any): boolean => isArray(value) || isView(value);
+
+function lengthOf(value: Any): number {
+  if (typeof value === "string" || isList(value)) return value.length ?? 0;
+  return value instanceof Map || value instanceof Set ? value.size : 0;
+}
+
+/** The memory of a list or string like this one, with so many elements. */
+function bytesFor(value: Any, length: number): number {
+  if (typeof value === "string") return STRING_BYTES + length;
+  if (isArray(value)) return ARRAY_BYTES + POINTER_BYTES * length;
+  return isView(value) ? VIEW_BYTES + ((value as Uint8Array).BYTES_PER_ELEMENT ?? 1) * length : 0;
+}
+
+/** To write memory takes time too: a tick for 32 bytes. */
+function create(ticks: number, bytes: number): void {
+  charge(ticks + Math.floor(bytes / 32), bytes);
+}
+
+/** The number of elements from `start` to `end`, with the meaning that `slice` gives these arguments. */
+function spanOf(length: number, start: Any = 0, end: Any = length): number {
+  const place = (at: number): number => (at < 0 ? Math.max(0, length + at) : Math.min(length, at || 0));
+  return positive(place(end) - place(start));
+}
+
+// Operators
+
+/** The result of `+` or of a template, or the right side of `+=`. V8 joins the parts of a string later, at this cost. */
+export function sum<T>(value: T): T {
+  if (typeof value === "string") {
+    if (value.length > SHORT_LENGTH) create(0, STRING_BYTES + value.length);
+    else counters.bytes -= STRING_BYTES + value.length;
+  }
+  return value;
+}
+
+/** A string that is hashed, or compared with an unknown value. */
+export function key<T>(value: T): T {
+  if (typeof value === "string" && value.length > SHORT_LENGTH) charge(value.length >> 5, 0);
+  return value;
+}
+
+/** One side of a comparison. The comparison ends with the shorter string. */
+export function compared<T>(value: T, other: unknown): T {
+  if (typeof value === "string" && value.length > SHORT_LENGTH && typeof other === "string")
+    charge(Math.min(value.length, other.length) >> 5, 0);
+  return value;
+}
+
+/** The target of `target[at] = value`. Without `at`, the assignment may add an element. */
+export function stored<T>(target: T, at?: unknown): T {
+  if (isArray(target)) {
+    if (!((at as number) < target.length))
+      charge(0, typeof at === "number" && at > target.length ? ENTRY_BYTES : PUSHED_BYTES);
+  } else if (!isView(target)) charge(8 + (typeof at === "string" ? at.length >> 3 : 0), ENTRY_BYTES);
+  return target;
+}
+
+/** The new value of a property `length`. */
+export function resized<T>(length: T, target: Any): T {
+  if (isArray(target)) create(0, POINTER_BYTES * positive((length as number) - target.length));
+  return length;
+}
+
+/** The exception in a `catch`. Counted code must not continue after a limit, nor after an error that only some replicas get. */
+export function caught(error: unknown): void {
+  if (error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded")) throw error;
+  if (error !== undefined && error === runningTally()?.error) throw error;
+  charge(CATCH_TICKS, 0);
+}
+
+// Large integers. Their size has a limit, so that the operators without a price take bounded time.
+
+const BIG_BITS_MAX = 65_536;
+const LARGE = 1n << 512n;
+
+function checkBits(bits: number): void {
+  if (bits > BIG_BITS_MAX) throw new RangeError(`a BigInt of a module has at most ${BIG_BITS_MAX} bits`);
+}
+
+const bitsOf = (value: bigint): number => 4 * value.toString(16).length;
+
+/** The result of a multiplication, or the dividend of a division. Both take quadratic time. */
+export function big<T>(value: T): T {
+  if (typeof value !== "bigint") return value;
+  if (value < LARGE && value > -LARGE) charge(16, 48);
+  else {
+    const bits = bitsOf(value);
+    checkBits(bits);
+    charge(bits / 4 + (bits / 64) ** 2 / 4, bits / 8);
+  }
+  return value;
+}
+
+/** The right side of `<<` and `>>`. A negative distance reverses the direction. */
+export function distance<T>(bits: T): T {
+  if (typeof bits === "bigint") checkBits(Math.abs(Number(bits)));
+  return bits;
+}
+
+export function power(base: Any, exponent: Any): Any {
+  // The first hexadecimal digit may have only one bit.
+  if (typeof base === "bigint" && (base > 1n || base < -1n))
+    checkBits(Math.max(1, bitsOf(base < 0n ? -base : base) - 4) * Number(exponent));
+  return big(base ** exponent);
+}
+
+// Values that a built-in function reads or creates
+
+/** A receiver that a built-in function reads once, element by element. */
+export function read<T>(value: T): T {
+  charge(typeof value === "string" ? value.length >> 2 : 2 * lengthOf(value), 0);
+  return value;
+}
+
+/** A receiver from which a built-in function makes a result of at most the same length. */
+export function copied<T>(value: T): T {
+  const length = lengthOf(value);
+  create(typeof value === "string" ? length >> 2 : length, bytesFor(value, length));
+  return value;
+}
+
+/** A list whose elements a built-in function moves as one block. */
+export function moved<T>(value: T): T {
+  if (isList(value)) charge(isArray(value) ? value.length >> 2 : (value as Uint8Array).byteLength >> 6, 0);
+  return value;
+}
+
+/** A result that is small, or that V8 does not build before its first use. */
+export function made<T>(value: T): T {
+  create(NUMBER_TICKS, bytesFor(value, lengthOf(value)));
+  return value;
+}
+
+/** An argument of a library that is not counted, such as a hash function. */
+export function passed<T>(value: T): T {
+  charge(2 * lengthOf(value), 0);
+  return value;
+}
+
+/** The receiver of `set` or `add`. */
+export function grown<T>(value: T): T {
+  if (value instanceof Map || value instanceof Set) charge(16, ENTRY_BYTES);
+  return value;
+}
+
+/** The source of a new collection: a length, a collection or an iterator. Each element takes `each` bytes. */
+export function items(source: Any, each: number = PUSHED_BYTES): Any {
+  const ticks = each >= ENTRY_BYTES ? 32 : 1;
+  if (typeof source === "number") create(0, each * positive(source));
+  else if (isArray(source)) create(ticks * source.length, each * source.length);
+  else if (isView(source)) create(each < POINTER_BYTES ? 0 : 4 * lengthOf(source), each * lengthOf(source));
+  else if (typeof source === "string" || source instanceof Set)
+    create((4 + ticks) * lengthOf(source), each * lengthOf(source));
+  else if (source === undefined || source === null || source instanceof ArrayBuffer) return source;
+  else if (typeof source[Symbol.iterator] === "function") return iterated(source, each, ticks);
+  else create(4 * positive(source.length), each * positive(source.length));
+  return source;
+}
+
+function* iterated(source: Iterable<unknown>, each: number, ticks: number): Generator<unknown> {
+  for (const item of source) {
+    // The iterator of a map makes a pair for each entry.
+    charge(8 + ticks, each + (isArray(item) ? 64 : PUSHED_BYTES));
+    yield item;
+  }
+}
+
+/** An object whose properties are listed or copied. */
+export function fields<T>(value: T): T {
+  let count = lengthOf(value);
+  if (count === 0 && typeof value === "object") for (const _ in value) count++;
+  // Large objects are hash tables, whose keys V8 sorts for each listing.
+  create(count * (count > 64 ? 128 : 2), count * (count > 64 ? 2 * ENTRY_BYTES : PUSHED_BYTES));
+  return value;
+}
+
+/** The text of a function that V8 compiles. */
+export function compiled<T>(code: T): T {
+  create(8 * lengthOf(code), 8 * lengthOf(code));
+  return code;
+}
+
+// Global functions
+
+export function toNumber(...args: unknown[]): number {
+  const value = args.length === 0 ? 0 : args[0];
+  if (typeof value === "string") charge(NUMBER_TICKS + value.length, 0);
+  return Number(value);
+}
+
+export function toText(...args: unknown[]): string {
+  const value = args.length === 0 ? "" : args[0];
+  if (typeof value === "string") return value;
+  return isList(value) ? join(value) : made(String(big(value)));
+}
+
+export function toBigInt(value: Any): bigint {
+  if (typeof value === "string") {
+    charge(NUMBER_TICKS + value.length, 0);
+    if (value.length > BIG_BITS_MAX / 4) checkBits(3 * value.replace(/^[-+]?(0[xob])?0*/i, "").length);
+  }
+  return big(BigInt(value));
+}
+
+export const parseInteger = (text: string, radix?: number): number => Number.parseInt(passed(text), radix);
+export const parseDecimal = (text: string): number => Number.parseFloat(passed(text));
+export const fromCharCode = (...codes: number[]): string => sum(String.fromCharCode(...read(codes)));
+export const fromCodePoint = (...codes: number[]): string => made(String.fromCodePoint(...read(codes)));
+
+export function decodeComponent(text: string): string {
+  create(2 * lengthOf(text), 4 * lengthOf(text));
+  return decodeURIComponent(text);
+}
+
+/** A character takes up to nine in the result. */
+export function encodeComponent(text: string): string {
+  create(8 * lengthOf(text), 18 * lengthOf(text));
+  return encodeURIComponent(text);
+}
+
+export const keysOf = (value: object): string[] => Object.keys(fields(value));
+export const valuesOf = (value: object): unknown[] => Object.values(fields(value));
+export const freeze = <T>(value: T): T => Object.freeze(fields(value));
+export const assign = (target: object, ...sources: object[]): object => Object.assign(target, ...sources.map(fields));
+export const fromEntries = (entries: Any): object => Object.fromEntries(items(entries, 2 * ENTRY_BYTES));
+
+export function entriesOf(value: object): [string, unknown][] {
+  const entries = Object.entries(fields(value));
+  create(0, 64 * entries.length);
+  return entries;
+}
+
+/** Two characters can make an array of 56 bytes. */
+export function parseJson(text: string, reviver?: Any): unknown {
+  create(16 * lengthOf(text), 32 * lengthOf(text));
+  return JSON.parse(text, reviver);
+}
+
+/** A value can contain one long part many times, so each part is counted when it is reached. */
+export function printJson(value: unknown, replacer?: Any, space?: string | number): string {
+  if (isArray(replacer)) throw new TypeError("JSON.stringify with a list of names has no price; pass a function");
+  function count(this: unknown, name: string, part: unknown): unknown {
+    const result = replacer ? replacer.call(this, name, part) : part;
+    const length = name.length + (typeof result === "string" ? result.length : 0);
+    create(32 + length, (space === undefined ? 16 : 1024) + length);
+    return result;
+  }
+  return made(JSON.stringify(value, count, space));
+}
+
+// Methods
+
+export function slice(value: Any, ...args: Any[]): Any {
+  // A part of a string shares its memory.
+  if (typeof value === "string") counters.bytes -= STRING_BYTES;
+  else if (isList(value)) create(4, bytesFor(value, spanOf(value.length, args[0], args[1])));
+  else if (value instanceof ArrayBuffer) create(0, VIEW_BYTES + spanOf(value.byteLength, args[0], args[1]));
+  return value.slice(...args);
+}
+
+export function fill(value: Any, ...args: Any[]): Any {
+  if (isList(value)) charge(spanOf(value.length, args[1], args[2]) >> (isArray(value) ? 0 : 4), 0);
+  return value.fill(...args);
+}
+
+export function copyWithin(value: Any, ...args: Any[]): Any {
+  if (isList(value)) charge(spanOf(value.length, args[1], args[2]) * (isArray(value) ? 4 : 1 / 16), 0);
+  return value.copyWithin(...args);
+}
+
+export function splice(value: Any, ...args: Any[]): Any {
+  if (!isArray(value)) return value.splice(...args);
+  const rest = spanOf(value.length, args[0]);
+  const removed = args.length < 2 ? rest : Math.min(rest, positive(args[1]));
+  create(rest >> 2, ARRAY_BYTES + POINTER_BYTES * removed + PUSHED_BYTES * args.length);
+  return (value as Any).splice(...args);
+}
+
+/** Counts a search that has passed so many elements. A text with many near matches makes a search read the needle again and again. */
+function searched(value: Any, needle: Any, passedCount: number): void {
+  const length = typeof needle === "string" ? needle.length : 1;
+  if (typeof value === "string") charge(2 + (length <= 1 ? passedCount >> 5 : passedCount + length), 0);
+  else charge(2 + (isArray(value) ? passedCount * (1 + (length >> 5)) : passedCount >> 2), 0);
+}
+
+export function indexOf(value: Any, ...args: Any[]): Any {
+  const at = value.indexOf(...args);
+  if (typeof value === "string" || isList(value))
+    searched(value, args[0], positive((at < 0 ? value.length : at) - positive(args[1])));
+  return at;
+}
+
+export function includes(value: Any, ...args: Any[]): Any {
+  if (typeof value !== "string" && !isList(value)) return value.includes(...args);
+  // These differ from `indexOf` only for NaN and for holes.
+  return indexOf(value, ...args) >= 0 || (!args[0] && value.includes(...args));
+}
+
+/** V8 searches backwards with a plain loop, so the whole needle counts at each place. */
+export function lastIndexOf(value: Any, ...args: Any[]): Any {
+  if (typeof value !== "string" && !isList(value)) return value.lastIndexOf(...args);
+  const length = typeof args[0] === "string" ? Math.max(1, args[0].length) : 1;
+  if (length > SHORT_LENGTH) charge((value.length * length) / 4, 0);
+  const at = value.lastIndexOf(...args);
+  const from = args[1] >= 0 ? Math.min(value.length, args[1]) : value.length;
+  if (length <= SHORT_LENGTH) charge(2 + positive(((from - at) * length) / 2), 0);
+  return at;
+}
+
+export function join(value: Any, ...args: Any[]): Any {
+  if (isList(value)) countJoin(value, args[0] === undefined ? 1 : lengthOf(args[0]));
+  return value.join(...args);
+}
+
+function countJoin(list: Any, separatorLength: number): void {
+  let [ticks, bytes] = [4 * list.length, STRING_BYTES + (POINTER_BYTES + separatorLength) * list.length];
+  for (let at = 0; at < list.length; at++) {
+    const item = list[at];
+    if (typeof item === "string") bytes += item.length;
+    else if (isList(item)) countJoin(item, 1);
+    else {
+      ticks += NUMBER_TICKS;
+      bytes += STRING_BYTES;
+    }
+  }
+  create(ticks, bytes);
+}
+
+export function flat(value: Any, ...args: Any[]): Any {
+  if (isArray(value)) countFlat(value, args[0] ?? 1);
+  return value.flat(...args);
+}
+
+function countFlat(list: readonly unknown[], depth: number): void {
+  create(8 + 8 * list.length, PUSHED_BYTES * list.length);
+  if (depth >= 1) for (const item of list) if (isArray(item)) countFlat(item, depth - 1);
+}
+
+export function flatMap(value: Any, ...args: Any[]): Any {
+  if (!isArray(value)) return value.flatMap(...args);
+  return read(value).flatMap((item, at) => {
+    const result = args[0].call(args[1], item, at, value);
+    const count = isArray(result) ? result.length : 1;
+    create(8 + 8 * count, PUSHED_BYTES * count);
+    return result;
+  });
+}
+
+export function concat(value: Any, ...args: Any[]): Any {
+  if (typeof value === "string" || isArray(value)) {
+    const length = args.reduce((count, item) => count + Math.max(1, lengthOf(item)), value.length);
+    create(args.length, bytesFor(value, length));
+  }
+  return value.concat(...args);
+}
+
+/** Counts the matches of a pattern before V8 lists them all. Returns their number. */
+function countMatches(text: string, pattern: string | RegExp, most: number): number {
+  charge(text.length >> 1, 0);
+  let count = 0;
+  if (pattern === "") return Math.min(most, text.length);
+  if (typeof pattern === "string") {
+    for (let at = indexOf(text, pattern); at >= 0 && count < most; at = indexOf(text, pattern, at + pattern.length))
+      count++;
+    return count;
+  }
+  // Short texts have few matches, and the upper bound is cheaper than a second search.
+  if (text.length <= SHORT_LENGTH) return Math.min(most, text.length >> 2);
+  for (const _ of text.matchAll(new RegExp(pattern.source, `${pattern.flags.replace(/[gy]/g, "")}g`))) {
+    charge(32, 0);
+    if (++count >= most) break;
+  }
+  return count;
+}
+
+export function split(value: Any, ...args: Any[]): Any {
+  if (typeof value === "string") {
+    const count = 1 + countMatches(value, args[0] ?? "", args[1] ?? Number.POSITIVE_INFINITY);
+    create(8 * count, ARRAY_BYTES + (args[0] === "" ? POINTER_BYTES : STRING_BYTES + PUSHED_BYTES) * count);
+  }
+  return value.split(...args);
+}
+
+export function match(value: Any, ...args: Any[]): Any {
+  if (typeof value === "string") {
+    const count = 1 + countMatches(value, args[0], args[0].global ? Number.POSITIVE_INFINITY : 0);
+    create(16 * count, 128 + (STRING_BYTES + PUSHED_BYTES) * count);
+  }
+  return value.match(...args);
+}
+
+function replaced(text: string, isAll: boolean, pattern: Any, by: Any): string {
+  const count = countMatches(text, pattern, isAll ? Number.POSITIVE_INFINITY : 1);
+  const method = isAll && typeof pattern === "string" ? "replaceAll" : "replace";
+  if (typeof by !== "function") {
+    // `$&` and `$1` repeat parts of one match, but the other forms repeat the text around it.
+    const references = String(by).split("$").length - 1;
+    const repeated = references * text.length * (/\$[`']/.test(by) ? count : 1);
+    create(16 * count, STRING_BYTES + text.length + repeated + count * (STRING_BYTES + String(by).length));
+    return text[method](pattern, by);
+  }
+  create(32 * count, STRING_BYTES + text.length + 256 * count);
+  return text[method](pattern, (...found: unknown[]) => sum(String(by(...found))));
+}
+
+export function replace(value: Any, ...args: Any[]): Any {
+  return typeof value === "string"
+    ? replaced(value, args[0].global === true, args[0], args[1])
+    : value.replace(...args);
+}
+
+export function replaceAll(value: Any, ...args: Any[]): Any {
+  return typeof value === "string" ? replaced(value, true, args[0], args[1]) : value.replaceAll(...args);
+}
+
+/** Counts one search of a regular expression from `from`. The repository checks that none of its patterns backtracks. */
+function matched(pattern: RegExp, text: string, from: number, isFound: boolean): void {
+  // A sticky pattern that fails does not say how far it has read. The patterns of lexers fail at once.
+  const end = pattern.sticky || (pattern.global && isFound) ? pattern.lastIndex : text.length;
+  charge(8 + (positive(end - from) >> 1), 0);
+}
+
+export function test(value: Any, ...args: Any[]): Any {
+  if (!(value instanceof RegExp)) return value.test(...args);
+  const from = value.sticky || value.global ? value.lastIndex : 0;
+  const isFound = value.test(args[0]);
+  matched(value, String(args[0]), from, isFound);
+  return isFound;
+}
+
+export function exec(value: Any, ...args: Any[]): Any {
+  if (!(value instanceof RegExp)) return value.exec(...args);
+  const from = value.sticky || value.global ? value.lastIndex : 0;
+  const result = value.exec(args[0]);
+  matched(value, String(args[0]), from, result !== null);
+  if (result !== null) charge(8, 96 + (STRING_BYTES + POINTER_BYTES) * result.length);
+  return result;
+}
+
+/**
+ * The number of comparisons of the built-in `sort` depends on the version of V8, and each comparison is counted. So a merge sort replaces
+ * it. Both are stable, and both put `undefined` last.
+ */
+export function sort(value: Any, ...args: Any[]): Any {
+  if (!isList(value)) return value.sort(...args);
+  const { length } = value;
+  create(2 * length * (32 - Math.clz32(length)), 2 * bytesFor(value, length));
+  if (length < 2 || (args[0] === undefined && !isArray(value))) return value.sort();
+  const compare = args[0] ?? byText;
+  const defined = isArray(value) ? value.filter((item) => item !== undefined) : value.slice();
+  const sorted = mergeSort(defined, compare);
+  for (let at = 0; at < length; at++) value[at] = sorted[at];
+  return value;
+}
+
+export const toSorted = (value: Any, ...args: Any[]): Any =>
+  isList(value) ? sort(slice(value), ...args) : value.toSorted(...args);
+
+function byText(left: unknown, right: unknown): number {
+  const [one, other] = [toText(left), toText(right)];
+  return compared(one, other) > other ? 1 : 0;
+}
+
+function mergeSort(list: Any, compare: (left: unknown, right: unknown) => number): Any {
+  const { length } = list;
+  let [from, to] = [list, list.slice()];
+  for (let width = 1; width < length; width *= 2) {
+    for (let start = 0; start < length; start += 2 * width) {
+      const middle = Math.min(start + width, length);
+      const end = Math.min(middle + width, length);
+      for (let at = start, left = start, right = middle; at < end; at++)
+        to[at] = right < end && (left >= middle || compare(from[left], from[right]) > 0) ? from[right++] : from[left++];
+    }
+    [from, to] = [to, from];
+  }
+  return from;
+}

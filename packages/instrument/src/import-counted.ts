@@ -1,0 +1,59 @@
+// Counts the module of an application: while the program starts, or in its bundle.
+import { readFile } from "node:fs/promises";
+import { dirname } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { type BuildFailure, build, type Plugin } from "esbuild";
+import { instrument, UncountableError, withInlineMap } from "./instrument.ts";
+
+/** A plugin for esbuild that counts the files whose paths match. Installed packages stay as they are. */
+export function countModules(filter: RegExp): Plugin {
+  return {
+    name: "count-modules",
+    setup(bundler) {
+      bundler.onLoad({ filter }, async ({ path }) => {
+        if (!/\.m?[jt]s$/.test(path) || /[\\/]node_modules[\\/]/.test(path)) return undefined;
+        return { contents: withInlineMap(instrument(await readFile(path, "utf8"), { file: path })), loader: "js" };
+      });
+    },
+  };
+}
+
+/**
+ * Loads a file of TypeScript or JavaScript as counted code, together with the files that it imports. Returns its exports. Throws an
+ * `UncountableError` if the code uses a built-in function without a price, or keeps state between commands.
+ *
+ * @example
+ * const { tickets } = await importCounted<typeof import("./tickets.ts")>(new URL("./tickets.ts", import.meta.url));
+ */
+export async function importCounted<Exports = Record<string, unknown>>(file: URL): Promise<Exports> {
+  const path = fileURLToPath(file);
+  const { metafile, outputFiles } = await build({
+    entryPoints: [path],
+    outfile: `${path}.counted.js`,
+    absWorkingDir: dirname(path),
+    write: false,
+    metafile: true,
+    bundle: true,
+    format: "cjs",
+    platform: "node",
+    target: "node20",
+    sourcemap: "inline",
+    logLevel: "silent",
+    // The module and the replica must share one copy of these packages, because the counters are in one of them.
+    external: ["quorate", "@quorate/*"],
+    plugins: [countModules(/./)],
+    banner: { js: "(function (module, require) {" },
+    footer: { js: "})" },
+  }).catch((failure: BuildFailure) => {
+    const refusals = failure.errors?.filter(({ detail }) => detail instanceof UncountableError) ?? [];
+    throw refusals.length === 0 ? failure : new UncountableError(refusals.map(({ text }) => text).join("\n"));
+  });
+  const names = Object.values(metafile.outputs).flatMap(({ imports }) => imports.map((each) => each.path));
+  const loaded = new Map<string, unknown>();
+  for (const name of names) loaded.set(name, { ...(await import(name)), __esModule: true });
+  const module = { exports: {} };
+  // biome-ignore lint/security/noGlobalEval: the text is the caller's own module; Node.js applies source maps to such code
+  const run = globalThis.eval(`${outputFiles[0]!.text}//# sourceURL=${pathToFileURL(`${path}.counted.js`)}`);
+  run(module, (name: string) => loaded.get(name));
+  return module.exports as Exports;
+}

@@ -1,0 +1,8 @@
+export { countModules, importCounted } from "./import-counted.ts";
+export {
+  type Instrumented,
+  type InstrumentOptions,
+  instrument,
+  UncountableError,
+  withInlineMap,
+} from "./instrument.ts";

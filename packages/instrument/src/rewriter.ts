@@ -1,0 +1,353 @@
+// Inserts the counts into the JavaScript of one file.
+//
+// Each function and each pass of a loop costs a tick, which also tests both counters. An expression that creates an object subtracts its
+// bytes without a test: the code between two ticks has a fixed length. Operators and built-in functions whose work depends on a size
+// go through `@quorate/counters/prices`.
+import type {
+  AssignmentExpression,
+  BinaryExpression,
+  CallExpression,
+  CatchClause,
+  Function as FunctionNode,
+  NewExpression,
+  Program,
+} from "acorn";
+import MagicString from "magic-string";
+import {
+  childrenOf,
+  declaredIn,
+  isFunction,
+  isNoString,
+  isReference,
+  type Node,
+  namesIn,
+  propertyOf,
+  rootOf,
+  variablesWithoutStrings,
+  walk,
+} from "./syntax.ts";
+import {
+  BYTES,
+  CLASSES,
+  ELEMENT_BYTES,
+  FUNCTIONS,
+  METHODS,
+  type MethodPrice,
+  REFUSED_METHODS,
+  TOP_LEVEL_GLOBALS,
+} from "./table.ts";
+
+export interface RewriteOptions {
+  /**
+   * The file is the core of an interpreter, which counts each operation of its programs itself. So its calls, comparisons and
+   * assignments get no price. Its loops, allocations and built-in functions do.
+   */
+  readonly isInterpreter: boolean;
+  /** Whether the file computes with `BigInt`. Otherwise its arithmetic needs no price. */
+  readonly hasBigInts: boolean;
+  /** Whether the functions of an imported file are not counted. A call then pays for the size of its arguments and its result. */
+  isLibrary(specifier: string, name: string): boolean;
+  /** The specifier that the counted file imports in place of this one. */
+  specifierOf(specifier: string): string;
+  refuse(node: Node, why: string): void;
+}
+
+const HEAD = 'import * as $prices from "@quorate/counters/prices"; const $left = $prices.counters;\n';
+const TICK = "(--$left.ticks | $left.bytes) < 0 && $prices.empty()";
+const LOOP = /^(For|ForIn|ForOf|While|DoWhile)Statement$/;
+const COMPARISON = /^([=!]==?|[<>]=?)$/;
+
+export function rewrite(code: string, program: Program, options: RewriteOptions): MagicString {
+  return new Rewriter(code, program, options).output;
+}
+
+class Rewriter {
+  readonly output: MagicString;
+  readonly #code: string;
+  readonly #options: RewriteOptions;
+  /** Each other name is a global. */
+  readonly #declared: ReadonlySet<string>;
+  readonly #libraries = new Set<string>();
+  /** The variables of the current statement of the top level that never hold a string. */
+  #numbers: ReadonlySet<string> = new Set();
+  /** The functions around the current node. */
+  #depth = 0;
+  /** The closures that the current function or loop creates. Its tick pays for them, because a wrapper would hide their names. */
+  #closures = 0;
+
+  constructor(code: string, program: Program, options: RewriteOptions) {
+    this.output = new MagicString(code);
+    this.#code = code;
+    this.#options = options;
+    this.#declared = declaredIn(program);
+    for (const statement of program.body) this.#import(statement);
+    for (const statement of program.body) {
+      this.#numbers = variablesWithoutStrings(statement);
+      this.#visit(statement, program, program);
+    }
+    this.output.prepend(HEAD);
+  }
+
+  #import(node: Node): void {
+    if (!("source" in node) || node.source?.type !== "Literal") return;
+    const specifier = String(node.source.value);
+    this.output.update(node.source.start, node.source.end, JSON.stringify(this.#options.specifierOf(specifier)));
+    if (node.type !== "ImportDeclaration") return;
+    for (const { local } of node.specifiers)
+      if (this.#options.isLibrary(specifier, local.name)) this.#libraries.add(local.name);
+  }
+
+  /** Visits the children first, so that the wrapper of a node encloses theirs. */
+  #visit(node: Node, parent: Node, grandparent: Node): void {
+    const [isCode, isLoop] = [isFunction(node), LOOP.test(node.type)];
+    const outerClosures = this.#closures;
+    if (isCode || isLoop) this.#closures = 0;
+    if (isCode || node.type === "PropertyDefinition") this.#depth++;
+    for (const child of childrenOf(node)) this.#visit(child, node, parent);
+    if (isCode || node.type === "PropertyDefinition") this.#depth--;
+    if (isFunction(node)) this.#function(node, parent);
+    else if (isLoop) this.#loop(node as Node & { body: Node });
+    else this.#price(node, parent, grandparent);
+    if (isCode || isLoop) this.#closures = outerClosures + (isCode ? 1 : 0);
+  }
+
+  #text({ end, start }: Node): string {
+    return this.#code.slice(start, end);
+  }
+
+  #wrap({ end, start }: Node, before: string, after: string): void {
+    this.output.prependRight(start, before).appendLeft(end, after);
+  }
+
+  /** Passes the value of an expression through a price. */
+  #pass(node: Node | null | undefined, price: string, more?: string | number): void {
+    if (node === undefined || node === null || node.type === "SpreadElement") return;
+    const [open, close] = node.type === "SequenceExpression" ? ["(", ")"] : ["", ""];
+    this.#wrap(node, `$prices.${price}(${open}`, `${close}${more === undefined ? "" : `, ${more}`})`);
+  }
+
+  #allocate(node: Node, bytes: number): void {
+    if (this.#depth > 0 && bytes > 0) this.#wrap(node, `($left.bytes -= ${bytes}, `, ")");
+  }
+
+  /** What the start of a function or of a pass counts. `patterns` have just received their values. */
+  #entry(patterns: readonly Node[], bytes: number): string[] {
+    const counts = bytes > 0 ? [`$left.bytes -= ${bytes}`] : [];
+    for (const pattern of patterns)
+      walk(pattern, (node) => {
+        if (node.type !== "RestElement" || node === pattern) return;
+        for (const name of namesIn(node)) counts.push(`$prices.copied(${name})`);
+      });
+    return [...counts, TICK];
+  }
+
+  #function(node: Node & FunctionNode, parent: Node): void {
+    if (node.async) this.#options.refuse(node, "an asynchronous function would continue after its command");
+    if (this.#options.isInterpreter && parent.type !== "CallExpression" && !node.generator) return;
+    const bytes = BYTES.closure * this.#closures + (node.generator ? BYTES.generator : 0);
+    const counts = this.#entry(node.params, bytes);
+    if (node.body.type === "BlockStatement") this.output.appendLeft(node.body.start + 1, ` ${counts.join("; ")};`);
+    else this.#wrap(node.body, `(${counts.join(", ")}, `, ")");
+  }
+
+  #loop(node: Node & { body: Node }): void {
+    if (node.type === "ForInStatement") this.#pass(node.right, "fields");
+    const counts = this.#entry("left" in node ? [node.left] : [], BYTES.closure * this.#closures);
+    this.#wrap(node.body, `{ ${counts.join("; ")}; `, " }");
+  }
+
+  #price(node: Node, parent: Node, grandparent: Node): void {
+    switch (node.type) {
+      case "Identifier":
+        if (!this.#declared.has(node.name) && isReference(node, parent)) this.#global(node, parent, grandparent);
+        break;
+      case "MemberExpression":
+        if (propertyOf(node) === "prototype" && this.#depth > 0) this.#options.refuse(node, "a prototype has no price");
+        break;
+      case "ObjectExpression":
+        this.#allocate(node, BYTES.object + BYTES.property * node.properties.length);
+        break;
+      case "ArrayExpression":
+        // V8 creates no array for `[a, b] = [b, a]`.
+        if (this.#targetOf(parent)?.type !== "ArrayPattern")
+          this.#allocate(node, BYTES.array + BYTES.element * node.elements.length);
+        break;
+      case "SpreadElement":
+        this.#pass(node.argument, parent.type === "ObjectExpression" ? "fields" : "items");
+        break;
+      case "VariableDeclarator":
+        this.#destructure(node.id, node.init);
+        break;
+      case "TemplateLiteral":
+        if (node.expressions.length > 0 && parent.type !== "TaggedTemplateExpression") this.#pass(node, "sum");
+        break;
+      case "BinaryExpression":
+        this.#operator(node, parent);
+        break;
+      case "AssignmentExpression":
+        this.#assignment(node);
+        break;
+      case "CatchClause":
+        this.#catch(node);
+        break;
+      case "NewExpression":
+        this.#new(node);
+        break;
+      case "CallExpression":
+        this.#call(node);
+        break;
+      case "ImportExpression":
+        this.#options.refuse(node, "import() would load code that is not counted");
+        break;
+    }
+  }
+
+  #targetOf(node: Node): Node | undefined {
+    if (node.type === "VariableDeclarator") return node.id;
+    return node.type === "AssignmentExpression" ? node.left : undefined;
+  }
+
+  #global(node: Node & { name: string }, parent: Node, grandparent: Node): void {
+    const { name } = node;
+    const isCollection = ELEMENT_BYTES.has(name);
+    if (parent.type === "BinaryExpression" && parent.operator === "instanceof" && parent.right === node) return;
+    if (parent.type === "NewExpression" && parent.callee === node && (isCollection || CLASSES.has(name))) return;
+    if ("superClass" in parent && name.endsWith("Error")) return;
+    if (this.#depth === 0 && TOP_LEVEL_GLOBALS.has(name)) return;
+    const property = parent.type === "MemberExpression" && parent.object === node ? propertyOf(parent) : undefined;
+    if (isCollection && property === "from" && grandparent.type === "CallExpression" && grandparent.callee === parent)
+      return;
+    const [used, path] = property === undefined ? [node, name] : [parent, `${name}.${property}`];
+    const replacement = FUNCTIONS.get(path);
+    if (replacement === undefined) this.#options.refuse(used, `${path} has no price`);
+    else if (replacement !== "") {
+      const key = parent.type === "Property" && parent.shorthand ? `${name}: ` : "";
+      this.output.update(used.start, used.end, `${key}$prices.${replacement}`);
+    }
+  }
+
+  #destructure(pattern: Node, source: Node | null | undefined): void {
+    if (pattern.type === "ArrayPattern" && pattern.elements.at(-1)?.type === "RestElement") this.#pass(source, "items");
+    if (pattern.type === "ObjectPattern" && pattern.properties.at(-1)?.type === "RestElement")
+      this.#pass(source, "fields");
+  }
+
+  #isNumber(node: Node): boolean {
+    return isNoString(node, this.#numbers);
+  }
+
+  /** Whether the length of a value has a bound in the source. By convention, a name in capitals is a constant. */
+  #isShort(node: Node): boolean {
+    if (node.type === "Literal" || node.type === "UnaryExpression" || isFunction(node)) return true;
+    return this.#isNumber(node) || (node.type === "Identifier" && /^([A-Z][A-Z0-9_]+|undefined)$/.test(node.name));
+  }
+
+  #operator(node: BinaryExpression, parent: Node): void {
+    const { left, operator, right } = node;
+    if (operator === "+") {
+      const isPart = parent.type === "BinaryExpression" && parent.operator === "+";
+      const isIndex = parent.type === "BinaryExpression" && !COMPARISON.test(parent.operator);
+      if (!isPart && !isIndex && !this.#isNumber(node)) this.#pass(node, "sum");
+    } else if (this.#options.isInterpreter) return;
+    else if (COMPARISON.test(operator)) this.#comparison(left, right);
+    else if (
+      !this.#options.hasBigInts ||
+      [left, right].some((side) => side.type === "Literal" && typeof side.value === "number")
+    )
+      return;
+    else if (operator === "**") {
+      const at = this.#code.indexOf("**", left.end);
+      this.output.update(at, at + 2, ",");
+      this.#wrap(node, "$prices.power(", ")");
+    } else this.#arithmetic(operator, node, left, right);
+  }
+
+  /** Prices an operator for the case that its operands are large integers. */
+  #arithmetic(operator: string, result: Node, dividend: Node, right: Node): void {
+    if (operator === "<<" || operator === ">>") this.#pass(right, "distance");
+    if (operator === "/" || operator === "%") this.#pass(dividend, "big");
+    else if (operator === "*" || operator === "<<" || operator === ">>") this.#pass(result, "big");
+  }
+
+  /** Only a variable can be evaluated twice without an effect. */
+  #comparison(left: Node, right: Node): void {
+    if (this.#isShort(left) || this.#isShort(right)) return;
+    if (right.type === "Identifier") this.#pass(left, "compared", right.name);
+    else if (left.type === "Identifier") this.#pass(right, "compared", left.name);
+    else this.#pass(left, "key");
+  }
+
+  #assignment(node: AssignmentExpression): void {
+    const { left, operator, right } = node;
+    if (operator === "=") this.#destructure(left, right);
+    if (operator === "+=" && !this.#isNumber(left) && !this.#isNumber(right)) this.#pass(right, "sum");
+    if (this.#options.isInterpreter) return;
+    if (operator === "**=" && this.#options.hasBigInts)
+      this.#options.refuse(node, "**= has no price; write a = a ** b");
+    if (this.#options.hasBigInts && !(right.type === "Literal" && typeof right.value === "number"))
+      this.#arithmetic(operator.slice(0, -1), node, right, right);
+    if (left.type !== "MemberExpression" || !/^(=|\?\?=|\|\|=)$/.test(operator)) return;
+    if (left.computed) {
+      const key = left.property.type === "UpdateExpression" ? left.property.argument : left.property;
+      this.#pass(
+        left.object,
+        "stored",
+        key.type === "Identifier" || key.type === "Literal" ? this.#text(key) : undefined,
+      );
+    } else if (propertyOf(left) === "length" && left.object.type === "Identifier")
+      this.#pass(right, "resized", left.object.name);
+  }
+
+  #catch({ body, param }: CatchClause): void {
+    if (!param) this.output.prependRight(body.start, "($error) ");
+    else if (param.type !== "Identifier")
+      this.#options.refuse(param, "give the exception a name, and destructure it in the block");
+    this.output.appendLeft(body.start + 1, ` $prices.caught(${param ? this.#text(param) : "$error"});`);
+  }
+
+  #new(node: NewExpression): void {
+    const name = node.callee.type === "Identifier" && !this.#declared.has(node.callee.name) ? node.callee.name : "";
+    const each = ELEMENT_BYTES.get(name);
+    if (each !== undefined) this.#pass(node.arguments[0], "items", each);
+    if (name === "Function") this.#pass(node.arguments.at(-1), "compiled");
+    this.#allocate(node, each === undefined ? BYTES.instance : BYTES.collection);
+  }
+
+  #call(node: CallExpression): void {
+    const { callee } = node;
+    const [root = "", method = ""] = [rootOf(callee), propertyOf(callee)];
+    if (this.#libraries.has(root)) {
+      this.#method(node, { each: "passed", result: "made" });
+    } else if (
+      callee.type !== "MemberExpression" ||
+      callee.object.type === "Super" ||
+      callee.object.type === "ThisExpression"
+    )
+      return;
+    else if (callee.object.type === "Identifier" && !this.#declared.has(root)) {
+      if (method === "from") this.#pass(node.arguments[0], "items");
+      if (method === "from" || method === "of") this.#allocate(node, BYTES.collection);
+    } else if (REFUSED_METHODS.has(method)) this.#options.refuse(node, `the method ${method} has no price`);
+    else if (/^(apply|bind|call)$/.test(method) && METHODS.has(propertyOf(callee.object) ?? ""))
+      this.#options.refuse(node, `${propertyOf(callee.object)}.${method} has no price; call the method directly`);
+    else this.#method(node, METHODS.get(method) ?? {});
+  }
+
+  #method(node: CallExpression, price: MethodPrice): void {
+    const { arguments: args, callee } = node;
+    const [first] = args;
+    const receiver = callee.type === "MemberExpression" ? callee.object : undefined;
+    if (price.hasCallback === true && first !== undefined && !isFunction(first)) this.#pass(receiver, "read");
+    if (price.receiver !== undefined) this.#pass(receiver, price.receiver);
+    if (first !== undefined && !this.#isShort(first))
+      for (const each of price.first ?? []) if (each !== "key" || !this.#options.isInterpreter) this.#pass(first, each);
+    if (price.each !== undefined) for (const each of args) if (!this.#isShort(each)) this.#pass(each, price.each);
+    if (price.replacement !== undefined && callee.type === "MemberExpression") {
+      const from = this.#code.lastIndexOf(callee.computed ? "[" : ".", callee.property.start);
+      this.output.prependRight(node.start, `$prices.${price.replacement}(`);
+      this.output.update(from, this.#code.indexOf("(", callee.end) + 1, first === undefined ? "" : ", ");
+    }
+    if (price.result !== undefined) this.#pass(node, price.result);
+    this.#allocate(node, (price.bytes ?? 0) + (price.bytesForEach ?? 0) * args.length);
+  }
+}

@@ -1,0 +1,117 @@
+// The prices of all built-in functions. Each name on the right is a function of `@quorate/counters/prices`. Counted code cannot use a
+// global that is missing here, nor a method of `REFUSED_METHODS`.
+
+/** How a call of a method is counted. The build knows no types, so the name of the method decides. */
+export interface MethodPrice {
+  /** This function replaces the method, and gets the receiver first. */
+  readonly replacement?: string;
+  /** These functions count the receiver, the first argument, each argument, or the result. */
+  readonly receiver?: string;
+  readonly first?: readonly string[];
+  readonly each?: string;
+  readonly result?: string;
+  /** Bytes for the call, and for each of its arguments. */
+  readonly bytes?: number;
+  readonly bytesForEach?: number;
+  /** The method calls its argument for each element, and may end early. A counted function pays for that with its own ticks. */
+  readonly hasCallback?: boolean;
+}
+
+const words = (text: string): string[] => text.split(/\s+/);
+
+function byName<Price>(rows: readonly (readonly [names: string, price: Price])[]): ReadonlyMap<string, Price> {
+  return new Map(rows.flatMap(([names, price]) => words(names).map((name) => [name, price] as const)));
+}
+
+const REPLACED =
+  "concat copyWithin exec fill flat flatMap includes indexOf join lastIndexOf match replace replaceAll slice sort splice split test toSorted";
+
+export const METHODS: ReadonlyMap<string, MethodPrice> = byName<MethodPrice>([
+  ["at charAt charCodeAt clear codePointAt next pop return throw valueOf", {}],
+  ["bind entries keys subarray substring values", { bytes: 96 }],
+  ["every find findIndex findLast findLastIndex forEach reduce reduceRight some", { hasCallback: true }],
+  ["delete endsWith get has startsWith", { first: ["key"] }],
+  ["add", { receiver: "grown", first: ["key"] }],
+  ["set", { receiver: "grown", first: ["key", "moved"] }],
+  ["push", { bytesForEach: 20 }],
+  ["shift", { receiver: "moved" }],
+  ["unshift", { receiver: "moved", bytesForEach: 20 }],
+  ["matchAll reverse search trim trimEnd trimStart", { receiver: "read", bytes: 32 }],
+  ["filter map toLowerCase toReversed toSpliced toUpperCase with", { receiver: "copied" }],
+  ["padEnd padStart repeat toExponential toFixed toPrecision", { result: "made" }],
+  ["toString", { receiver: "big", result: "made" }],
+  ["decode encode", { each: "passed", result: "made" }],
+  ["apply call", { each: "moved", result: "made" }],
+  ...words(REPLACED).map((name) => [name, { replacement: name }] as const),
+]);
+
+/** These depend on the locale or on the version of Unicode, or their result can be far larger than their input. */
+export const REFUSED_METHODS: ReadonlySet<string> = new Set(
+  words(`isWellFormed localeCompare normalize substr toLocaleLowerCase toLocaleString toLocaleUpperCase toWellFormed trimLeft
+    trimRight`),
+);
+
+/** Functions of these globals, and the functions that replace them. An empty name: the function takes constant time. */
+export const FUNCTIONS: ReadonlyMap<string, string> = byName([
+  ["Infinity NaN undefined Boolean Symbol Symbol.iterator Array.isArray ArrayBuffer.isView", ""],
+  ["Object.is Object.hasOwn Object.getPrototypeOf BigInt.asIntN BigInt.asUintN", ""],
+  ["Number.isFinite Number.isInteger Number.isNaN Number.isSafeInteger Number.EPSILON Number.NaN", ""],
+  ["Number.MAX_SAFE_INTEGER Number.MIN_SAFE_INTEGER Number.MAX_VALUE Number.MIN_VALUE", ""],
+  ["Number.NEGATIVE_INFINITY Number.POSITIVE_INFINITY String.raw Uint8Array.of", ""],
+  [
+    "Math.abs Math.ceil Math.clz32 Math.floor Math.fround Math.imul Math.max Math.min Math.round Math.sign Math.sqrt",
+    "",
+  ],
+  ["Math.trunc Math.E Math.LN2 Math.LN10 Math.LOG2E Math.LOG10E Math.PI Math.SQRT1_2 Math.SQRT2", ""],
+  ["Number", "toNumber"],
+  ["String", "toText"],
+  ["BigInt", "toBigInt"],
+  ["Number.parseInt parseInt", "parseInteger"],
+  ["Number.parseFloat parseFloat", "parseDecimal"],
+  ["String.fromCharCode", "fromCharCode"],
+  ["String.fromCodePoint", "fromCodePoint"],
+  ["decodeURIComponent", "decodeComponent"],
+  ["encodeURIComponent", "encodeComponent"],
+  ["Object.keys", "keysOf"],
+  ["Object.values", "valuesOf"],
+  ["Object.entries", "entriesOf"],
+  ["Object.assign", "assign"],
+  ["Object.freeze", "freeze"],
+  ["Object.fromEntries", "fromEntries"],
+  ["JSON.parse", "parseJson"],
+  ["JSON.stringify", "printJson"],
+]);
+
+/** The bytes of one element of a new collection, for `new` and for `from`. */
+export const ELEMENT_BYTES: ReadonlyMap<string, number> = byName([
+  ["ArrayBuffer Int8Array Uint8Array", 1],
+  ["Int16Array Uint16Array", 2],
+  ["Float32Array Int32Array Uint32Array", 4],
+  ["Array BigInt64Array BigUint64Array Float64Array", 8],
+  ["Map Set WeakMap WeakSet", 88],
+]);
+
+/** Other classes that counted code may create. `Function` also pays for its text. */
+export const CLASSES: ReadonlySet<string> = new Set(
+  words("DataView Error Function RangeError SyntaxError TextDecoder TextEncoder TypeError"),
+);
+
+/** Code at the top level of a file runs once, and without input. It may also use these. */
+export const TOP_LEVEL_GLOBALS: ReadonlySet<string> = new Set(["globalThis", "RegExp"]);
+
+/** The bytes of what an expression creates. */
+export const BYTES = {
+  array: 48,
+  element: 8,
+  object: 24,
+  property: 8,
+  instance: 96,
+  collection: 192,
+  closure: 96,
+  generator: 192,
+} as const;
+
+/** Methods that change their receiver. */
+export const CHANGING_METHODS: ReadonlySet<string> = new Set(
+  words("add clear copyWithin delete fill pop push reverse set shift sort splice unshift"),
+);

@@ -1,0 +1,36 @@
+// Runs a piece of JavaScript as counted code.
+import { type Counter, Tally } from "@quorate/counters";
+import * as prices from "@quorate/counters/prices";
+import { instrument } from "../src/index.ts";
+
+export type Run = (...args: unknown[]) => unknown;
+
+/** `source` is the text of a function. */
+export function countedFunction(source: string): Run {
+  const { code } = instrument(`const run = ${source};`, { file: "piece.js" });
+  return new Function("$prices", `${code.replace(/^import .*?;/, "")} return run;`)(prices);
+}
+
+export const plainFunction = (source: string): Run => new Function(`return ${source};`)();
+
+export class Exceeded extends Error {}
+
+export interface Counts extends Readonly<Record<Counter, number>> {
+  readonly result: unknown;
+  readonly exceeded: Counter | undefined;
+}
+
+/** Runs a function within these limits. */
+export function count(run: () => unknown, ticksMax = 2 ** 40, bytesMax = 2 ** 30): Counts {
+  const tally = new Tally({ exceeded: () => new Exceeded(), long() {} }, ticksMax, bytesMax);
+  let result: unknown;
+  try {
+    result = run();
+    tally.check();
+  } catch (error) {
+    if (!(error instanceof Exceeded)) throw error;
+  } finally {
+    tally.end();
+  }
+  return { result, ticks: tally.ticks, bytes: tally.bytes, exceeded: tally.exceeded };
+}

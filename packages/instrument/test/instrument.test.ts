@@ -1,0 +1,176 @@
+import { execFile } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+import { isCounted } from "@quorate/counters";
+import { LOADER, temporaryDirectory } from "@quorate/test-kit";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { importCounted, instrument, UncountableError } from "../src/index.ts";
+import { METHODS, REFUSED_METHODS } from "../src/table.ts";
+import { count, countedFunction, plainFunction, type Run } from "./counted.ts";
+
+function outcomeOf(run: Run, args: readonly unknown[]): unknown {
+  const copies = structuredClone(args);
+  try {
+    return { result: run(...copies), copies };
+  } catch (error) {
+    return { error: (error as Error).name };
+  }
+}
+
+describe("counted code computes the same as its source", () => {
+  const text = fc.string({ unit: fc.constantFrom(..."ab,$&`"), maxLength: 80, size: "max" });
+  const place = fc.oneof(fc.integer({ min: -9, max: 9 }), fc.constant(undefined));
+  const list = fc.array(
+    fc.oneof(fc.integer({ min: -3, max: 12 }), fc.constantFrom(undefined, Number.NaN, "a", "", [1, [2]])),
+  );
+  const short = fc.string({ unit: fc.constantFrom(..."ab,$&`"), maxLength: 2 });
+
+  it.for([
+    "[t.slice(i, j), t.indexOf(s, i), t.lastIndexOf(s, i), t.lastIndexOf(s), t.includes(s, i), t.concat(s, i)]",
+    "[t.split(s, i), t.split(/a|,/), t.split(), t.match(/a+/g), t.match(/(b)/), /a(b)?/.exec(t), /^a/.test(t)]",
+    "[t.replace(s, s), t.replaceAll(s, s), t.replace(/a/g, s), t.replace(/(a)b/g, (all, a, at) => at), t.replaceAll(/b/g, s)]",
+    "[l.slice(i, j), l.indexOf(l[1], i), l.lastIndexOf(l[1]), l.includes(l[1], i), l.join(s), l.join(), l.concat(l, i)]",
+    "[l.flat(i), l.flatMap((each, at) => [each, at]), l.splice(i, j, s), l.splice(i), l.fill(s, i, j), l.copyWithin(1, i, j)]",
+    "[l.toSorted(), l.filter(Number.isInteger).sort((a, b) => (a % 3) - (b % 3)), Int8Array.from(l, Number).sort(), l.sort()]",
+    "[String(l), String(), Number(s), Number(), l.map(String), JSON.stringify({ l, t }, undefined, i), JSON.parse(JSON.stringify(l))]",
+    "[[...l, ...t], { ...l }, Object.entries(l), new Set(l), new Map(l.entries()), Array.from({ length: i }), Object.assign({}, l, t)]",
+    "[(-3n) ** BigInt(i ?? 0), (BigInt(t.length) << BigInt(j ?? 0)) / 3n, 2 ** i, i * j, i % j, (i, j) + s, `${i}${s}`]",
+    "[l[0]?.flat?.().join(s), l[9]?.toString().split(s), (t || s).slice(1), t < s, l[0] === l[1], (l[i] = s), (l.length = 1)]",
+  ])("for %s", (expression) => {
+    const source = `(t, s, l, i, j) => ${expression}`;
+    const [counted, plain] = [countedFunction(source), plainFunction(source)];
+    fc.assert(
+      fc.property(text, short, list, place, place, (...args) => {
+        expect(outcomeOf(counted, args)).toEqual(outcomeOf(plain, args));
+      }),
+    );
+  });
+
+  it.for([...METHODS.keys()])("for a method %s of another class, with all its arguments", (name) => {
+    const own = { [name]: (...args: unknown[]) => args };
+    expect(countedFunction(`(own) => [own.${name}(), own.${name}(1, "b", [3], 4)]`)(own)).toEqual([
+      [],
+      [1, "b", [3], 4],
+    ]);
+  });
+});
+
+describe("a limit stops", () => {
+  it.for([
+    ["ticks", "a loop", "for (;;);"],
+    ["ticks", "a loop that catches each error", "for (;;) try { for (;;); } catch {}"],
+    ["ticks", "a loop that continues in finally", "for (;;) try { for (;;); } finally { continue; }"],
+    [
+      "ticks",
+      "a recursion in finally",
+      "const f = (n) => { try { if (n) f(n - 1); } finally { if (n) f(n - 1); } }; f(99);",
+    ],
+    ["ticks", "an endless generator", "function* all() { for (;;) yield; } for (const _ of all());"],
+    ["bytes", "the spread of an endless generator", "function* all() { for (;;) yield; } return [...all()];"],
+    ["bytes", "a long text before V8 builds it", "return 'x'.repeat(5e8).charCodeAt(0);"],
+    ["bytes", "a large array before V8 builds it", "return new Array(3e8).fill(0);"],
+    [
+      "bytes",
+      "JSON with one part many times",
+      "let a = []; for (let i = 0; i < 40; i++) a = [a, a]; return JSON.stringify(a, undefined, 1);",
+    ],
+    ["bytes", "a list of closures", "let f; for (;;) { const g = f; f = () => g; }"],
+    ["bytes", "an object that gets properties", "const o = {}; for (let i = 0; ; i++) o[i] = 0;"],
+  ] as const)("by %s %s", ([counter, , body]) => {
+    expect(count(countedFunction(`() => { ${body} }`), 1e6, 1e6).exceeded).toBe(counter);
+  });
+
+  it("a BigInt that squares itself", () => {
+    expect(() => count(countedFunction("() => { for (let n = 3n; ; ) n *= n; }"))).toThrow("at most 65536 bits");
+    expect(() => count(countedFunction("() => 3n ** 100000000n"))).toThrow("at most 65536 bits");
+  });
+});
+
+it("counted code cannot catch a stack overflow, whose depth differs between replicas", () => {
+  const run = countedFunction("() => { const f = () => f() + 1; try { f(); } catch { return 0; } }");
+  expect(() => count(run)).toThrow("Maximum call stack size exceeded");
+});
+
+describe("the build refuses", () => {
+  it.for([
+    ["a.localeCompare(b)", "the method localeCompare has no price"],
+    ["a?.normalize()", "the method normalize has no price"],
+    ["structuredClone(a)", "structuredClone has no price"],
+    ["a.map(Object.groupBy)", "Object.groupBy has no price"],
+    ["Math.random() + Date.now()", "Date.now has no price"],
+    ["new RegExp(a)", "RegExp has no price"],
+    ["[].join.call(a)", "join.call has no price"],
+    ["async () => 1", "an asynchronous function"],
+    ["known.set(a, b)", "'known' keeps state between commands"],
+    ["(last = a)", "'last' keeps state between commands"],
+    ["(settings.inner.last ??= a)", "'settings' keeps state between commands"],
+    ["(Shape.made += 1)", "'Shape' keeps state between commands"],
+  ])("%s, and names its line", ([expression, message]) => {
+    const source = `const known = new Map<string, string>();
+      let last: string;
+      const settings = { inner: {} };
+      class Shape { static made = 0; }
+
+      export const run = (a: string, b: string) => ${expression};`;
+    expect(() => instrument(source, { file: "module.ts" })).toThrow(`module.ts:6: ${message}`);
+  });
+
+  // Code that runs on Node.js 20 cannot call the methods that later versions have added.
+  it.runIf(process.versions.node.startsWith("20."))("each built-in method that has no price", () => {
+    const classes = [Array, String, Map, Set, RegExp, Number, BigInt, Object.getPrototypeOf(Uint8Array)];
+    const names = classes.flatMap(({ prototype }) =>
+      Object.entries(Object.getOwnPropertyDescriptors(prototype)).flatMap(([name, { value }]) =>
+        typeof value === "function" ? name : [],
+      ),
+    );
+    // Modules use these names for methods of their own. The built-in ones put a text between tags of HTML, or are obsolete.
+    const others =
+      "constructor anchor big blink bold compile fixed fontcolor fontsize italics link small strike sub sup".split(" ");
+    expect(names.filter((name) => !METHODS.has(name) && !REFUSED_METHODS.has(name) && !others.includes(name))).toEqual(
+      [],
+    );
+  });
+});
+
+describe("importCounted", () => {
+  function write(files: Readonly<Record<string, string>>): URL {
+    const directory = temporaryDirectory("counted");
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
+    return pathToFileURL(join(directory, "main.ts"));
+  }
+
+  it("counts a file and the files that it imports", async () => {
+    const file = write({
+      "main.ts": 'import { spin } from "./spin.js";\nexport const run = (): void => spin();',
+      "spin.js": "export function spin() { for (;;); }",
+    });
+    const { run } = await importCounted<{ run: Run }>(file);
+    expect([isCounted(run), isCounted(write), count(run, 1000).exceeded]).toEqual([true, false, "ticks"]);
+  });
+
+  it("rejects with the places that cannot be counted", async () => {
+    const loading = importCounted(write({ "main.ts": "\nexport const run = () => Date.now();" }));
+    await expect(loading).rejects.toThrow(UncountableError);
+    await expect(loading).rejects.toThrow("main.ts:2: Date.now has no price");
+  });
+
+  it("keeps the lines and columns of stack traces, as the loader of the workspace does", async () => {
+    const source =
+      'type Unused = 1;\n\nexport function fail(list: string[]) {\n  list.map(() => { throw new Error("x"); });\n}';
+    const file = write({ "main.ts": source });
+    const program = `
+      import { importCounted } from ${JSON.stringify(new URL("../src/index.ts", import.meta.url))};
+      const file = new URL(${JSON.stringify(file)});
+      try { (await importCounted(file)).fail([""]); } catch (error) { console.log(error.stack); }
+      const { LuaEngine } = await import("@quorate/lua");
+      try { new LuaEngine().compile(undefined, "chunk"); } catch (error) { console.log(error.stack); }`;
+    const flags = ["--conditions=@quorate/source", "--enable-source-maps", "--import", LOADER, "--input-type=module"];
+    const { stdout } = await promisify(execFile)(process.execPath, [...flags, "-e", program]);
+    expect(stdout).toContain("main.ts:4:26");
+    const [, path = "", line] = /\((\S*lua.src.engine\.ts):(\d+):\d+\)/.exec(stdout) ?? [];
+    expect(readFileSync(path, "utf8").split("\n")[Number(line) - 1]).toContain("compile(source, chunk");
+  });
+});
