@@ -3,6 +3,7 @@ import { atScale } from "./packages/test-kit/src/scale.ts";
 import { SkippedTests } from "./packages/test-kit/src/skipped-tests.ts";
 import { TestOrder } from "./packages/test-kit/src/test-order.ts";
 import { TestTimes } from "./packages/test-kit/src/test-times.ts";
+import { vitePlugin as countedModules } from "./scripts/counted.mjs";
 
 /** Code without I/O. */
 const PURE = [
@@ -34,11 +35,12 @@ const exclude = [...configDefaults.exclude, ...(atScale("all") ? [] : ["**/*.all
 const pure = {
   // Node loads the modules: Vitest's loader looks up each import at each use, which costs long runs a sixth of their time.
   experimental: { viteModuleRunner: false, nodeLoader: false },
-  execArgv: ["--single-threaded-gc", "--import", import.meta.resolve("tsx")],
+  execArgv: ["--single-threaded-gc", "--import", new URL("scripts/loader.mjs", import.meta.url).href],
   setupFiles: [`${KIT}/low-priority.ts`],
 };
 
 export default defineConfig({
+  plugins: [countedModules],
   // The workspace runs from source; Vitest resolves packages on the server side.
   ssr: { resolve: { conditions: ["@quorate/source"] } },
   test: {

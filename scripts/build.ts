@@ -3,9 +3,10 @@
 // The workspace runs from source: its manifests contain a `@quorate/source` export condition and are private. The published
 // manifests have neither, so no setting of a user's bundler or compiler can select source files that the tarball lacks.
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { COPY, countedCode, isCounted } from "./counted.mjs";
 import { writeStandalone } from "./standalone.ts";
 import { workspacesOf } from "./workspaces.mjs";
 
@@ -35,6 +36,7 @@ export function buildPackages(destination: string): readonly BuiltPackage[] {
     mkdirSync(folder, { recursive: true });
     const tsc = join(ROOT, "scripts/node_modules/typescript/bin/tsc");
     run(process.execPath, [tsc, "-p", join(source, "tsconfig.json"), "--outDir", join(folder, "dist")]);
+    writeCountedFiles(join(source, "src"), join(folder, "dist"));
     const manifest = publishedManifest(JSON.parse(readFileSync(join(source, "package.json"), "utf8")));
     writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);
     // Files that the compiler does not make.
@@ -44,6 +46,20 @@ export function buildPackages(destination: string): readonly BuiltPackage[] {
     cpSync(join(ROOT, "LICENSE"), join(folder, "LICENSE"));
     return { name: manifest.name, folder, ...pack(folder, destination) };
   });
+}
+
+/**
+ * Replaces the compiler's output for the files of modules by their counted code, and adds the counted copies of shared helpers. A copy
+ * is a file of its own here, because not all bundlers of users know the suffix of an import.
+ */
+function writeCountedFiles(sources: string, destination: string): void {
+  const published = (path: string): string => path.replace(`.ts${COPY}`, ".counted.js").replace(/\.ts$/, ".js");
+  for (const name of readdirSync(sources, { recursive: true, encoding: "utf8" }).filter((each) => each.endsWith(".ts")))
+    for (const suffix of ["", COPY].filter((each) => isCounted(join(sources, name), each))) {
+      const { code } = countedCode(join(sources, name));
+      const relativeImport = /(?<=^(?:(?:import|export) .*|\} )from ")\.[^"]*(?=";$)/gm;
+      writeFileSync(join(destination, published(name + suffix)), code.replace(relativeImport, published));
+    }
 }
 
 /** One tarball that installs by itself, in the folder `standalone` of the destination. */

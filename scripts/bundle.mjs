@@ -4,6 +4,7 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { buildConsole } from "./console.mjs";
+import { esbuildPlugin as countedModules } from "./counted.mjs";
 import { newestSource, replaceFolder } from "./sources.mjs";
 
 /** Path of the bundle of `packages/<name>/src/bin.ts`; `root` is the workspace. */
@@ -35,7 +36,7 @@ const buildCommand = (root, name, outdir) =>
     outdir,
     outExtension: { ".js": ".mjs" },
     splitting: true,
-    plugins: [],
+    plugins: [countedModules],
     external: ["lmdb"],
     // Packages in CommonJS load the modules of Node.js with `require`.
     banner: {
@@ -58,7 +59,7 @@ export function bundleOptions() {
     target: "node20",
     conditions: ["@quorate/source"],
     sourcemap: true,
-    plugins: [installedPackagesStay],
+    plugins: [installedPackagesStay, countedModules],
     logLevel: "warning",
   };
 }

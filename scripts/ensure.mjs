@@ -14,7 +14,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const [task = "", ...rest] = process.argv.slice(2);
 const LOCK = "package-lock.json";
 
-const loader = pathToFileURL(join(root, "node_modules/tsx/dist/loader.mjs")).href;
+const loader = pathToFileURL(join(root, "scripts/loader.mjs")).href;
 const node = (...args) => [process.execPath, "--conditions=@quorate/source", "--import", loader, ...args];
 /** The folder with the compiler and the linters. */
 const TOOLS = "scripts";

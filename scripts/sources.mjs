@@ -6,7 +6,7 @@ import { workspacesOf } from "./workspaces.mjs";
 /** The time of the newest change to a source or to an installed package. */
 export function newestSource(root) {
   let newest = Math.max(
-    ...["package-lock.json", "scripts/bundle.mjs", "scripts/console.mjs"].map(
+    ...["package-lock.json", "scripts/bundle.mjs", "scripts/console.mjs", "scripts/counted.mjs"].map(
       (path) => statSync(join(root, path)).mtimeMs,
     ),
   );

@@ -139,7 +139,7 @@ export async function measure({ members, name, network }: System, load: Load, ms
 }
 
 async function runLoad(options: LoadOptions): Promise<LoadResult> {
-  const loader = pathToFileURL(`${ROOT}/node_modules/tsx/dist/loader.mjs`).href;
+  const loader = pathToFileURL(`${ROOT}/scripts/loader.mjs`).href;
   const program = fileURLToPath(new URL("load.ts", import.meta.url));
   const flags = ["--conditions=@quorate/source", "--import", loader];
   const child = spawn(process.execPath, [...flags, program, JSON.stringify(options)], {

@@ -46,9 +46,9 @@ describe("a genesis", () => {
 
   it("has an encoding that does not depend on the order of the object's properties", () => {
     const { limits, fault, members, level, formatVersion, clusterId } = genesis;
-    const { valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth } = limits;
+    const { allocatedBytesPerCommand, valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth } = limits;
     const reordered: Genesis = {
-      limits: { valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth },
+      limits: { allocatedBytesPerCommand, valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth },
       fault: { byzantine: fault.byzantine, crash: fault.crash },
       members,
       level,

@@ -70,6 +70,7 @@ const LIMITS = Object.keys({
   payloadBytesMax: 0,
   checkpointCommits: 0,
   valueBytesMax: 0,
+  allocatedBytesPerCommand: 0,
 } satisfies Record<keyof Limits, 0>) as (keyof Limits)[];
 
 /** The canonical encoding. */

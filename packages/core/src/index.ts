@@ -119,7 +119,16 @@ export {
 } from "./ids.ts";
 export { InvariantError, invariant, unreachable } from "./invariant.ts";
 export { checkLevel, LEVEL_MAX, type Level, LevelError, type LevelSupport, supportStatement } from "./level.ts";
-export { checkLimits, DEFAULT_LIMITS, FRAME_BYTES_MAX, type Limits, VALUE_BYTES_MAX } from "./limits.ts";
+export {
+  ALLOCATED_BYTES_MIN,
+  allocationFor,
+  checkLimits,
+  DEFAULT_LIMITS,
+  FRAME_BYTES_MAX,
+  heapBytesFor,
+  type Limits,
+  VALUE_BYTES_MAX,
+} from "./limits.ts";
 export { mixWords } from "./mix-words.ts";
 export {
   type AppliedCommit,

@@ -13,6 +13,8 @@ export interface Limits {
   readonly checkpointCommits: number;
   /** Size of a value. The limits for commands, replies and work grow with it. */
   readonly valueBytesMax: number;
+  /** Memory that one command may allocate, including its garbage. */
+  readonly allocatedBytesPerCommand: number;
 }
 
 export const DEFAULT_LIMITS: Limits = {
@@ -21,10 +23,36 @@ export const DEFAULT_LIMITS: Limits = {
   payloadBytesMax: 256 * 1024,
   checkpointCommits: 4096,
   valueBytesMax: 8 * 1024 * 1024,
+  allocatedBytesPerCommand: 1024 * 1024 * 1024,
 };
 
 /** The highest `valueBytesMax`. A replica holds a value in memory several times, and does nothing else while it copies one. */
 export const VALUE_BYTES_MAX: number = 32 * 1024 * 1024;
+
+/** The lowest `allocatedBytesPerCommand`. The default is the highest. */
+export const ALLOCATED_BYTES_MIN: number = 256 * 1024 * 1024;
+
+/** The heap for the code, the caches and the replies of a commit. */
+const HEAP_BASE_BYTES = 192 * 1024 * 1024;
+/** A replica holds a larger value this many times: in parts of commands, in records and in replies. */
+const HEAP_VALUES = 32;
+/** The counted bytes are estimates, and the garbage collector needs free space. */
+const HEAP_PER_ALLOCATED_BYTE = 1.25;
+
+type MemoryLimits = Pick<Limits, "allocatedBytesPerCommand" | "valueBytesMax">;
+
+/** The heap that each replica of a cluster with these limits needs. With less, one legal command could end the replica. */
+export function heapBytesFor({ allocatedBytesPerCommand, valueBytesMax }: MemoryLimits): number {
+  const extraValueBytes = valueBytesMax - DEFAULT_LIMITS.valueBytesMax;
+  return HEAP_BASE_BYTES + HEAP_VALUES * extraValueBytes + HEAP_PER_ALLOCATED_BYTE * allocatedBytesPerCommand;
+}
+
+/** The highest `allocatedBytesPerCommand` that fits into a heap, in whole MiB. If none fits, the lowest one. */
+export function allocationFor(heapBytes: number, valueBytesMax: number): number {
+  const spareBytes = heapBytes - heapBytesFor({ allocatedBytesPerCommand: 0, valueBytesMax });
+  const bytes = Math.floor(spareBytes / HEAP_PER_ALLOCATED_BYTE / 2 ** 20) * 2 ** 20;
+  return Math.max(ALLOCATED_BYTES_MIN, Math.min(DEFAULT_LIMITS.allocatedBytesPerCommand, bytes));
+}
 
 /** Larger frames are rejected before anything is allocated for them. */
 export const FRAME_BYTES_MAX: number = 4 * 1024 * 1024;
@@ -39,5 +67,10 @@ export function checkLimits(limits: Limits): void {
   invariant(
     limits.valueBytesMax >= DEFAULT_LIMITS.valueBytesMax && limits.valueBytesMax <= VALUE_BYTES_MAX,
     `valueBytesMax must be from ${DEFAULT_LIMITS.valueBytesMax} to ${VALUE_BYTES_MAX}`,
+  );
+  const allocatedBytesMax = DEFAULT_LIMITS.allocatedBytesPerCommand;
+  invariant(
+    limits.allocatedBytesPerCommand >= ALLOCATED_BYTES_MIN && limits.allocatedBytesPerCommand <= allocatedBytesMax,
+    `allocatedBytesPerCommand must be from ${ALLOCATED_BYTES_MIN} to ${allocatedBytesMax}`,
   );
 }

@@ -38,6 +38,8 @@ interface Machine<Reply> {
   readonly chain: Chain;
   readonly membership: Membership;
   readonly time: Millis;
+  readonly lacksCounts: boolean;
+  readonly counterDecidedAt: CommitIndex;
   levelToReport(replica: MemberNumber): LevelSupport | undefined;
   levelOfEpoch(epoch: number): Level;
   flush(): void;
@@ -118,6 +120,14 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   get time(): Millis {
     return this.#machine.time;
+  }
+
+  get lacksCounts(): boolean {
+    return this.#machine.lacksCounts;
+  }
+
+  get counterDecidedAt(): CommitIndex {
+    return this.#machine.counterDecidedAt;
   }
 
   levelToReport(replica: MemberNumber): LevelSupport | undefined {

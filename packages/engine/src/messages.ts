@@ -24,6 +24,7 @@ import {
   WANT,
 } from "./frame-kinds.ts";
 import type { CommitPoint } from "./order/commit.ts";
+import { type CounterReport } from "./order/vouchers.ts";
 import type { Majority } from "./time/cluster-clock.ts";
 
 /** The end of an answer to `WANT`: the sender has sent all blocks, has more, or has deleted the requested blocks. */
@@ -49,6 +50,7 @@ export type Message =
       readonly echo: Millis;
       readonly heldMs: Millis;
       /** The newest commit after which the sender took a digest of its state, and that digest. */
+      readonly counters: CounterReport;
       readonly digestIndex: CommitIndex;
       readonly digest: Digest;
     }
@@ -89,6 +91,9 @@ export function encodeMessage(message: Message): Uint8Array {
       for (const time of [message.wall, message.sentAt, message.echo, message.heldMs]) writer.varint(toMicros(time));
       for (const time of [message.count, message.majority.wall, message.majority.count])
         writer.varint(Math.floor(time));
+      writer.varint(message.counters.appliedIndex);
+      writer.varint(message.counters.counterDecidedAt);
+      writer.flag(message.counters.lacksCounts);
       writer.varint(message.digestIndex);
       writer.sizedHex(message.digest);
       break;
@@ -151,6 +156,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
         heldMs: readTime(reader),
         count: reader.varint(),
         majority: { wall: reader.varint(), count: reader.varint() },
+        counters: { appliedIndex: reader.varint(), counterDecidedAt: reader.varint(), lacksCounts: reader.flag() },
         digestIndex: reader.varint(),
         digest: reader.sizedHex(64),
       };

@@ -171,6 +171,10 @@ export interface StateMachine<T extends Ticket = Ticket> {
   readonly bytesPerSecond?: number | undefined;
   /** The state includes the last commit of the epoch. The runtime discards later commits. */
   readonly isSealed?: boolean;
+  /** The counters of an earlier build decide in the next commit, so that commit needs a voucher (`order/vouchers.ts`). */
+  readonly lacksCounts?: boolean;
+  /** The last commit in which a counter has stopped a unit of work or raised its cost; 0 if there is none. */
+  readonly counterDecidedAt?: CommitIndex;
   /** Applies the next commit and answers its tickets. Unless it is `done`, call it again with the same commit. */
   apply(commit: Commit<T>): Progress;
   /** Digest of the state and of the commits that led to it. Detects divergence and verifies snapshots. */

@@ -41,6 +41,7 @@ import type { CommitPoint, EngineCommit } from "./order/commit.ts";
 import { Comparison } from "./order/divergence.ts";
 import { type GraphRound, graphOf } from "./order/graph.ts";
 import { Reads } from "./order/reads.ts";
+import { Vouchers } from "./order/vouchers.ts";
 import type { CommandWriter, Commit, Counters, LogRecord, Ports, Progress, Read, Ticket } from "./ports.ts";
 import { type OwnCommands, Submissions } from "./propose/submissions.ts";
 import { DIVERGENCE_RECORD, RECOVERY_RECORD, SIGNED_RECORD, STARTED_RECORD } from "./record-kinds.ts";
@@ -66,6 +67,8 @@ const CHECKPOINT_MS_MIN = 100;
 const CHECKPOINT_BYTES_MAX = 64 * 1024 * 1024;
 /** An iteration applies commits for at most this time. Then the loop can read its sockets. */
 const APPLY_MS_MAX = 20;
+/** While a commit waits for a voucher, keep-alives ask for one at this interval. */
+const VOUCHER_POLL_MS = 25;
 /** If more commits wait, an iteration applies all of them: waiting commits use memory. */
 const WAITING_COMMITS_MAX = 256;
 /** Records between two iterations of the core while the block log is read at the start. */
@@ -100,6 +103,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #recovery: Recovery;
   readonly #checkpoints: Checkpoints;
   readonly #comparison: Comparison;
+  readonly #vouchers: Vouchers;
   /** In Byzantine mode. */
   readonly #payloads: PayloadRateLimit | undefined;
   readonly #signer: Signer | undefined;
@@ -158,6 +162,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#checkpoints = checkpoints;
     const readDone = () => this.#schedule();
     this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, checkpoints, readDone }, send);
+    this.#vouchers = new Vouchers(committee, self, machine);
     this.#comparison = new Comparison(core, { blockLog, machine }, () => this.#progress === "working");
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto, this.counters);
@@ -198,6 +203,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   get stateIndexMin(): CommitIndex {
+    // The committer goes on while the state waits, and would overtake each snapshot.
+    if (this.#vouchers.needsState) return this.#ports.machine.index + 1;
     return Math.max(this.#core.committer.point.index + 1, this.#ports.machine.index);
   }
 
@@ -301,6 +308,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   linkDown(member: AuthorIndex): void {
     this.#core.pacemaker.setLinked(member, false);
     this.#answers.linkDown(member);
+    this.#vouchers.reported(member, undefined);
     this.#catchUp.linkDown(member);
     this.#recovery.linkDown(member);
     this.#clock.linkDown(member, this.#ports.loop.now(), this.#ports.loop.wall());
@@ -585,6 +593,11 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       }
       invariant(commit.index <= machine.index + 1, "rule 9: a commit is missing between the state and the graph");
       const isResumed = this.#progress === "working";
+      if (!isResumed && commit.index > machine.index && !this.#vouchers.mayApply) {
+        this.#progress = "waiting";
+        this.#keepAliveAt = Math.min(this.#keepAliveAt, this.#now + VOUCHER_POLL_MS);
+        break;
+      }
       // After a restart, the state may already include this commit.
       do this.#progress = commit.index > machine.index ? machine.apply(commit as Commit<T>) : "done";
       while (this.#progress === "working" && !mayWait);
@@ -660,6 +673,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#appliedPoint = point;
     this.#progress = "done";
     this.#comparison.replaced();
+    this.#vouchers.replaced();
     this.#checkpoints.restored(point);
     this.#catchUp.restored(keptUntil, keepers);
     this.#writeCheckpoint(point);
@@ -677,7 +691,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const { fetches } = this.#fetcher;
     this.#fetcher.run(now);
     if (this.#mayCatchUp) this.#catchUp.run(now);
-    if (this.#catchUp.needsState(now) !== this.needsState) {
+    this.#vouchers.run(now);
+    if ((this.#catchUp.needsState(now) || this.#vouchers.needsState) !== this.needsState) {
       this.needsState = !this.needsState;
       this.#ports.needChanged?.();
     }
@@ -707,7 +722,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         if (this.#certifier === undefined) core.own.reported(rounds[core.self]!);
         this.#catchUp.reported(from, rounds);
         this.#comparison.reported(from, digestIndex, digest);
-        if (echo === 0) this.#sendHeads(from);
+        this.#vouchers.reported(from, message.counters);
+        if (echo === 0 || (message.counters.lacksCounts && !this.#vouchers.own.lacksCounts)) this.#sendHeads(from);
         break;
       }
       case WANT:
@@ -770,8 +786,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#quorumLostAt = Number.POSITIVE_INFINITY;
     else this.#quorumLostAt = Math.min(this.#quorumLostAt, this.#now);
     if (this.#quorumLostAt > this.#now) this.#patienceMs = QUORUM_PATIENCE_MS;
-    // While commits wait for the state machine, more commands would only make them wait longer.
-    const isBusy = this.#core.commits.length > 1 || this.#ports.machine.isSealed === true;
+    // While commits wait for the state machine, more commands would only make them wait longer. Commits that wait for a voucher are
+    // the exception, because the report of this member's level ends their wait.
+    const { isSealed, lacksCounts } = this.#ports.machine;
+    const isBusy = (this.#core.commits.length > 1 && lacksCounts !== true) || isSealed === true;
     this.#submissions.isHeld = this.#quorumLostAt <= this.#now || isBusy || this.#commandsAllowedAt > this.#now;
     const isServing = this.availability === "ready" || this.availability === "overloaded";
     if (this.#comparison.decide(this.#now, isServing)) {
@@ -836,7 +854,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const wall = loop.wall();
     const clocks = { wall, count: this.#clock.count(now), majority: this.#clock.majority(now, wall) };
     const times = { ...this.#roundTrips.stamp(to, now), ...clocks };
-    this.#send(to, { kind: HEADS, rounds: this.#heads(), ...times, digestIndex: index, digest });
+    this.#send(to, {
+      kind: HEADS,
+      rounds: this.#heads(),
+      ...times,
+      counters: this.#vouchers.own,
+      digestIndex: index,
+      digest,
+    });
   }
 
   #send(to: AuthorIndex, message: Message): void {

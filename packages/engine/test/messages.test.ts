@@ -25,6 +25,7 @@ const MESSAGES: readonly Message[] = [
     echo: 0,
     heldMs: 7,
     majority: { wall: 11, count: 12 },
+    counters: { appliedIndex: 12, counterDecidedAt: 7, lacksCounts: true },
     digestIndex: 9,
     digest: "00ff",
   },

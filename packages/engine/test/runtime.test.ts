@@ -73,7 +73,14 @@ it("a member counts as behind when the other member no longer has the missing bl
   const times = { wall: 1010, count: 0, majority: { wall: 0, count: 0 }, sentAt: 1, echo: 0, heldMs: 0 };
   first.runtime.receive(
     1,
-    encodeMessage({ kind: HEADS, rounds: [0, 5000, 5000], ...times, digestIndex: 0, digest: "" }),
+    encodeMessage({
+      kind: HEADS,
+      rounds: [0, 5000, 5000],
+      ...times,
+      counters: { appliedIndex: 0, counterDecidedAt: 0, lacksCounts: false },
+      digestIndex: 0,
+      digest: "",
+    }),
   );
   first.iterate();
   first.runtime.receive(1, encodeMessage({ kind: SYNC_DONE, outcome: GONE, position: 0 }));
@@ -189,7 +196,17 @@ it("a member that begins a recovery while its next block waits for commands take
   first.submit("d");
   first.iterate();
   const times = { wall: 1010, sentAt: 1, echo: 1, heldMs: 0, count: 0, majority: { wall: 0, count: 0 } };
-  first.runtime.receive(1, encodeMessage({ kind: HEADS, rounds: [9, 1, 0], ...times, digestIndex: 0, digest: "" }));
+  first.runtime.receive(
+    1,
+    encodeMessage({
+      kind: HEADS,
+      rounds: [9, 1, 0],
+      ...times,
+      counters: { appliedIndex: 0, counterDecidedAt: 0, lacksCounts: false },
+      digestIndex: 0,
+      digest: "",
+    }),
+  );
   const { iterations } = first.runtime.counters;
   for (let step = 0; step < 50; step++) first.iterate();
   expect(first.runtime.availability).toBe("recovering");
@@ -214,7 +231,14 @@ it("a member that is behind asks another source if the first one never ends its 
   const replica = new ManualReplica(0, 3);
   replica.finishSync();
   const times = { wall: 1000, count: 0, majority: { wall: 0, count: 0 }, sentAt: 1, echo: 1, heldMs: 0 };
-  const heads = encodeMessage({ kind: HEADS, rounds: [0, 9, 9], ...times, digestIndex: 0, digest: "" });
+  const heads = encodeMessage({
+    kind: HEADS,
+    rounds: [0, 9, 9],
+    ...times,
+    counters: { appliedIndex: 0, counterDecidedAt: 0, lacksCounts: false },
+    digestIndex: 0,
+    digest: "",
+  });
   for (const peer of [1, 2]) {
     replica.runtime.linkUp(peer);
     replica.runtime.receive(peer, heads);

@@ -1,4 +1,6 @@
-// Bytecode, with tables that are filled on first use. A host may share one `Code` between transactions.
+// Bytecode, with tables that are filled on first use. A host may share one `Code` between transactions, so the tables differ between
+// replicas. Therefore the build does not count this file: gas pays for the size of the code, and for each operand that it pushes.
+import { uncounted } from "@quorate/counters";
 import { type Address, NO_BYTES, padded, toBigInt, toHex } from "./bytes.ts";
 
 export const CODE_BYTES_MAX = 24_576;
@@ -46,7 +48,7 @@ export class Code {
   }
 
   decodeOperand(at: number, length: number): bigint {
-    return (this.operands[at] = toBigInt(padded(this.bytes, at, length)));
+    return (this.operands[at] = uncounted(() => toBigInt(padded(this.bytes, at, length))));
   }
 }
 

@@ -1,4 +1,5 @@
 // Compiles and runs scripts. One engine serves all scripts of a replica; nothing that a script does to it remains.
+import { uncounted } from "@quorate/counters";
 import { compile } from "./compiler.ts";
 import type { LuaError } from "./errors.ts";
 import { addBase, Identities, toDisplay } from "./library/base.ts";
@@ -98,18 +99,24 @@ export class LuaEngine {
     runtime.begin(limits);
     runtime.reserve(reservedBytes);
     runtime.chunk = chunk;
-    this.#identities.reset();
-    this.#cjson.reset();
-    this.#random.pendingSeed = seed;
-    const hidden = isBare ? this.#hideLibrary() : [];
-    for (const name in globals) this.#library.set(name, globals[name]);
+    // The next script uses the same library, so no limit may interrupt a change of it.
+    const hidden = uncounted(() => {
+      this.#identities.reset();
+      this.#cjson.reset();
+      this.#random.pendingSeed = seed;
+      const library = isBare ? this.#hideLibrary() : [];
+      for (const name in globals) this.#library.set(name, globals[name]);
+      return library;
+    });
     try {
       return one(main());
     } finally {
       // The closure of the seed can keep the script's arguments in memory.
       this.#random.pendingSeed = undefined;
-      for (const name in globals) this.#library.delete(name);
-      for (const [name, value] of hidden) this.#library.set(name, value);
+      uncounted(() => {
+        for (const name in globals) this.#library.delete(name);
+        for (const [name, value] of hidden) this.#library.set(name, value);
+      });
     }
   }
 
@@ -128,7 +135,7 @@ export class LuaEngine {
 
   /** Sets a global that the running script was given. */
   setGlobal(name: string, value: LuaValue): void {
-    this.#library.set(name, value);
+    uncounted(() => this.#library.set(name, value));
   }
 
   /** Calls a function of the running script, or of one that ran before. */

@@ -2,6 +2,7 @@
 //
 // Steps and memory are counted at fixed places in the code, so every replica stops a script at the same point. The depth of
 // calls is counted in bytes of stack for the same reason; see `stack.ts`.
+import { allocate } from "@quorate/counters";
 import { LimitError, LuaError } from "./errors.ts";
 import { isPrintedWhole, numberText, parseNumber } from "./numbers.ts";
 import { HASHED_LENGTH_MAX } from "./slots.ts";
@@ -126,12 +127,16 @@ export class Runtime {
 
   /** Counts locals that functions capture. V8 keeps all of a block's captured locals while one such function exists. */
   capture(locals: number): void {
-    if ((this.memory -= CAPTURES_BYTES + CAPTURED_BYTES * locals) < 0) throw new LimitError("memory");
+    const bytes = CAPTURES_BYTES + CAPTURED_BYTES * locals;
+    if ((this.memory -= bytes) < 0) throw new LimitError("memory");
+    allocate(bytes);
   }
 
   /** Counts a new function of the script, and returns it. */
   readonly made = (created: LuaFunction): LuaFunction => {
     this.allocate(FUNCTION_BYTES);
+    // The build does not see the generated code, which has made the closure.
+    allocate(FUNCTION_BYTES);
     return created;
   };
 

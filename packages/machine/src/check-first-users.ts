@@ -28,7 +28,7 @@ export function checkFirstUsers(cluster: Cluster, modules: readonly Module[]): v
   const digests = new Digests(store, [fastDigester, fastDigester]);
   const parts = openParts(store, digests, DEFAULT_CONFIG, CACHE_BYTES, cluster);
   const runner = new Runner({ commands: commandTable(modules, level), parts, membershipOf, stages: STAGES });
-  runner.beginCommit({ index: 1, time: 0, chainDigest: "" }, 0);
+  runner.beginCommit({ index: 1, time: 0, chainDigest: "" }, 0, true);
   for (const [at, reply] of createFirstUsers(runner).entries()) {
     if (reply.kind !== "error") continue;
     const name = users[at]![0] ?? "";

@@ -27,7 +27,7 @@ export {
   type ModuleContext,
   type ModuleOptions,
 } from "./authoring/define-module.ts";
-export { guardModules } from "./authoring/determinism.ts";
+export { guardModules, uncountedModules } from "./authoring/determinism.ts";
 export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./authoring/module-state.ts";
 export { commandReference } from "./authoring/reference.ts";
 export { accessErrors } from "./base/access-errors.ts";
@@ -62,6 +62,7 @@ export {
   writeBytes,
 } from "./base/byte-string.ts";
 export type { Range } from "./base/byte-tree.ts";
+export { type CacheLimits, cached } from "./base/cached.ts";
 export {
   ALL_KEYS,
   type Arguments,

@@ -36,7 +36,15 @@ import { errors } from "./base/errors.ts";
 import type { Reply } from "./base/reply.ts";
 import { runSteps } from "./base/steps.ts";
 import { BUILT_IN_MODULES, commandTable } from "./built-in.ts";
-import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, supportOf } from "./cluster/levels.ts";
+import {
+  isUpgrading,
+  LEVELS_KEY,
+  type LevelRecord,
+  levelIn,
+  levelOfEpoch,
+  nextSupport,
+  supportOf,
+} from "./cluster/levels.ts";
 import type { Cluster, Roster } from "./cluster/members.ts";
 import { type AuditStats, auditStats } from "./features/audit/trails.ts";
 import { membershipOf } from "./features/members/selection.ts";
@@ -90,6 +98,11 @@ export interface MachineOptions {
    * replicas of a cluster need the same names.
    */
   readonly skip?: readonly string[] | undefined;
+  /**
+   * For tests: the digest also covers the ticks and the allocations of each commit. A count that depends on a cache then shows at
+   * once, and not only near a limit. All replicas of a cluster need the same setting.
+   */
+  readonly digestsCounts?: boolean | undefined;
 }
 
 /** Memory for records that the store also has. */
@@ -176,6 +189,8 @@ export class Machine {
     const parts = openParts(this.#store, new Digests(this.#store, this.#digesters), this.config, cacheBytes, cluster);
     parts.members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
     parts.budget.onLong = () => this.onLongCommand?.();
+    parts.budget.onCostRaised = (declared, counted) => this.observer.costRaised?.(declared, counted);
+    parts.budget.onCounterExceeded = (counter, isStopped) => this.observer.counterExceeded?.(counter, isStopped);
     const options = {
       commands,
       parts,
@@ -229,6 +244,25 @@ export class Machine {
   /** After the last commit. */
   get levels(): LevelRecord {
     return this.#parts.levels.sealed;
+  }
+
+  /** Whether members may run builds with different counts. The counters then decide in no commit. */
+  get isUpgrading(): boolean {
+    const { levels, members } = this.#parts;
+    return isUpgrading(levels.sealed, members.roster.members, members.isByzantine);
+  }
+
+  /**
+   * Whether the counters of an earlier build decide in the next commit. Each level has the counts of the build whose highest level it
+   * is. This build applies such a commit without counters, which gives the same result only if no counter has decided in it.
+   */
+  get lacksCounts(): boolean {
+    return this.level < this.levelMax && !this.isUpgrading;
+  }
+
+  /** The last commit in which a counter has stopped a unit or raised its cost; 0 if there is none. */
+  get counterDecidedAt(): CommitIndex {
+    return this.levels.counterDecidedAt;
   }
 
   /** The report of this build's level, if the state has another level for the member or observer. */
@@ -363,7 +397,8 @@ export class Machine {
     // The digest would write the changes without a pause.
     const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(parts.meta.time, context.time);
     parts.meta.time = context.time;
-    runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0);
+    const wasUpgrading = this.isUpgrading;
+    runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0, !wasUpgrading && !this.lacksCounts);
     if (context.index === 1) {
       foundFirstOperators(runner);
       createFirstUsers(runner);
@@ -372,6 +407,8 @@ export class Machine {
     if (context.endsEpoch === true) parts.members.beginEpoch(context.index, parts.members.roster);
     const replies = yield* this.#runWork(context, groups);
     for (const watcher of runner.watchers.values()) watcher.endCommit();
+    const { counts, hasCounterDecided } = parts.budget;
+    if (hasCounterDecided) parts.levels.noteCounterDecision(context.index);
     const level = parts.levels.seal();
     // Without the level, the commit stays incomplete: no query sees its state, and the store does not get it.
     const isRaised = level !== runner.level;
@@ -382,9 +419,13 @@ export class Machine {
     // The End of this commit must prove the state against the thief of the removed key.
     const removesKey = parts.members.seal();
     const digester = removesKey ? parts.members.digesterOf(true) : parts.members.digesterAt(context.time);
-    parts.digests.add(context, replies);
+    const coversCounts = this.#options.digestsCounts === true && !wasUpgrading;
+    parts.digests.add(context, replies, coversCounts ? `${counts.ticks} ${counts.bytes}` : "");
     const isChangingDigester = parts.digests.isMoving || parts.digests.digester !== digester;
-    if (parts.flusher.isFull || isFlushDue || isChangingDigester || isRaised) yield* parts.flusher.flush(context.index);
+    // After a restart with a newer build, the replica cannot apply these commits again by itself.
+    const needsCounts = hasCounterDecided || this.isUpgrading !== wasUpgrading;
+    if (parts.flusher.isFull || isFlushDue || isChangingDigester || isRaised || needsCounts)
+      yield* parts.flusher.flush(context.index);
     if (removesKey && parts.digests.digester !== digester) {
       yield* parts.digests.moveAtOnce(context.index);
       this.#reopen();

@@ -12,12 +12,12 @@ import {
   type CommitIndex,
   ConfigurationError,
   checkLevel,
-  DEFAULT_LIMITS,
   decodeCommandWith,
   type Epoch,
   type EpochMember,
   type Genesis,
   genesisHash,
+  heapBytesFor,
   isRejection,
   type Limits,
   type MemberNumber,
@@ -38,6 +38,7 @@ import {
   type Message,
   type Module,
   type Stats,
+  uncountedModules,
 } from "@quorate/machine";
 import {
   type Address,
@@ -105,6 +106,8 @@ export interface ReplicaOptions {
   readonly initialState?: string | undefined;
   /** If the log is corrupt or the state has diverged, recover from the other members instead of throwing. */
   readonly rebuild?: boolean;
+  /** Start even if the heap is too small for the limits of the cluster. A large command can then end this replica. */
+  readonly allowsSmallHeap?: boolean | undefined;
   /** Limits the bytes of snapshots that this replica sends to all others together. Default: 128 MiB. */
   readonly snapshotBytesPerSecond?: number | undefined;
   /** The replica takes no part in an epoch that tolerates less Byzantine stake, and takes no data under its rule. Default: 0. */
@@ -161,17 +164,21 @@ const LONG_WORDS = 50_000;
 
 /** Each one holds a reader of the store, and keeps replaced entries on the disk. */
 const OPEN_BACKUPS_MAX = 8;
-/** The heap must hold so many of the largest values. */
-const HEAP_VALUES = 32;
 
 /** With a heap that is too small, one legal command would end the process. */
-function checkHeap({ valueBytesMax }: Limits): void {
-  const heapBytes = getHeapStatistics().heap_size_limit;
-  if (valueBytesMax === DEFAULT_LIMITS.valueBytesMax || heapBytes >= HEAP_VALUES * valueBytesMax) return;
-  const [value, heap] = [valueBytesMax, heapBytes].map((bytes) => Math.ceil(bytes / 2 ** 20)) as [number, number];
-  throw new ConfigurationError(`the cluster allows values of ${value} MiB, but the heap has only ${heap} MiB`, [
-    `start the replica with NODE_OPTIONS=--max-old-space-size=${HEAP_VALUES * value}`,
-  ]);
+function checkHeap(limits: Limits): void {
+  const [needed, heap] = [
+    Math.ceil(heapBytesFor(limits) / 2 ** 20),
+    Math.floor(getHeapStatistics().heap_size_limit / 2 ** 20),
+  ];
+  if (heap >= needed) return;
+  throw new ConfigurationError(
+    `the limits of the cluster need a heap of ${needed} MiB, but this process has ${heap} MiB`,
+    [
+      `start the replica with NODE_OPTIONS=--max-old-space-size=${needed}`,
+      "or restore a backup as a cluster with lower limits: quorate restore --heap-mib",
+    ],
+  );
 }
 
 /**
@@ -249,7 +256,12 @@ class OpenReplica implements OpenedReplica {
     this.#encryption = options.encryptionKeys && new ReplicaEncryption(options.encryptionKeys, initialState, logger);
     checkLevel(genesis.level);
     checkFirstUsers(this.#cluster, modules);
-    checkHeap(genesis.limits);
+    if (options.allowsSmallHeap !== true) checkHeap(genesis.limits);
+    for (const module of uncountedModules(modules))
+      logger.warn(
+        { module },
+        "a module is not counted, so one of its commands can end or stall all replicas; load it with importCounted",
+      );
     this.genesis = genesis;
     this.machineConfig = configOf(genesis.limits);
     this.commands = commandTable(modules, genesis.level);
@@ -594,6 +606,13 @@ class OpenReplica implements OpenedReplica {
     if (this.#state !== "running") return { ready: false, why: "the replica is stopping" };
     if (this.#pressure === "hard") return { ready: false, why: "its disk is full" };
     const readiness = this.#instance?.consensus.ready() ?? { ready: false, why: "it reads its data" };
+    if (this.role === "member" && this.#instance?.machine.lacksCounts === true) {
+      const awaited =
+        this.epoch.fault.byzantine > 0
+          ? "the operators have not opened the upgrade; run quorate level open"
+          : "no member with the earlier version has accepted its report yet";
+      return { ready: false, why: `its version is newer than the cluster's, and ${awaited}` };
+    }
     if (!readiness.ready) return readiness;
     if (!this.#knowsUsers) return { ready: false, why: "it asks the other members whether its state is up to date" };
     // After a rollback, the state still has this replica's higher level. Until the replica corrects it, a raise would succeed.

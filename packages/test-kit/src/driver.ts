@@ -102,7 +102,12 @@ export class Driver {
 
   constructor({ time = 1_000_000, modules = [], ...options }: DriveOptions = {}) {
     this.#store = options.store ?? new ByteStore();
-    this.machine = createMachine({ ...options, modules: [redisModule, ...modules], store: this.#store });
+    this.machine = createMachine({
+      digestsCounts: true,
+      ...options,
+      modules: [redisModule, ...modules],
+      store: this.#store,
+    });
     this.time = time;
     this.#transaction = new Transaction({ get: (name) => this.machine.commands.get(name) }, this.machine.config);
   }

@@ -30,7 +30,7 @@ import { copyCommand } from "../../../scripts/bundle.mjs";
 import { atEnd } from "./clean-up.ts";
 import { redisServes } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
-import { endProcess, spawnGuarded, startProcess } from "./process.ts";
+import { endProcess, environment, spawnGuarded, startProcess } from "./process.ts";
 import { RespClient } from "./resp.ts";
 import { temporaryDirectory } from "./temporary-directory.ts";
 import { pause, waitUntil } from "./wait.ts";
@@ -40,6 +40,8 @@ const JOIN_AGAIN_MS = 1000;
 const SERVERS = SERVICES.flatMap(({ name, server }) => (server === undefined ? [] : name));
 /** Each replica has a port for its peers, and then one for each server. */
 const PORTS = 1 + SERVERS.length;
+
+const HEAP_MIB_MIN = 512;
 
 export interface ProcessClusterOptions {
   readonly replicas?: number;
@@ -62,6 +64,8 @@ export interface ProcessClusterOptions {
   /** Flags of `quorate start`, for every replica. */
   readonly flags?: readonly string[];
   /** Flags of Node.js, for every replica. */
+  /** The digests of the replicas also cover their counts of ticks and allocations. */
+  readonly digestsCounts?: boolean;
   readonly nodeFlags?: readonly string[];
   /** How long a replica may take to start. Default: a minute. */
   readonly readyMs?: number;
@@ -82,6 +86,7 @@ export async function startProcessCluster({
   replicas = 3,
   backup,
   byzantine = 0,
+  digestsCounts = false,
   durability = "fsync",
   encryptionFile,
   entry,
@@ -95,6 +100,8 @@ export async function startProcessCluster({
 }: ProcessClusterOptions = {}): Promise<ProcessCluster> {
   const command = [process.execPath, ...nodeFlags, entry ?? (await quorateCommand())[1]!];
   const encryption = encryptionFile === undefined ? [] : ["--encryption-file", encryptionFile];
+  // The limits of the cluster fit the heap that the test gives to its replicas.
+  const heapMib = nodeFlags.flatMap((flag) => /^--max-old-space-size=(\d+)$/.exec(flag)?.[1] ?? []).map(Number)[0];
   const free = await freePorts(PORTS * replicas);
   const ports = firstRedisPort === undefined ? free : free.with(1 + SERVERS.indexOf("redis"), firstRedisPort);
   const directory = join(temporaryDirectory("cluster"), "cluster");
@@ -112,6 +119,7 @@ export async function startProcessCluster({
         directory,
       ],
       ...["--byzantine", String(byzantine), "--durability", durability],
+      ...(heapMib === undefined ? [] : ["--heap-mib", String(Math.max(HEAP_MIB_MIN, heapMib))]),
       ...(ledger === undefined ? [] : ["--ledger", ledgerFile]),
       ...(operators === undefined ? [] : ["--operators", operators.join()]),
     ],
@@ -121,10 +129,11 @@ export async function startProcessCluster({
   if (code !== 0) throw new Error(`quorate init exited with code ${code}`);
   const cluster = new ProcessCluster({
     command,
+    digestsCounts,
     directory,
     durability,
     etcd,
-    flags: [...encryption, ...flags],
+    flags: [...encryption, ...flags, ...(heapMib !== undefined && heapMib < HEAP_MIB_MIN ? ["--unsafe-heap"] : [])],
     ports: [...ports],
     readyMs,
   });
@@ -136,6 +145,7 @@ interface Parts {
   readonly command: readonly string[];
   readonly directory: string;
   readonly flags: readonly string[];
+  readonly digestsCounts: boolean;
   readonly durability: string;
   readonly etcd: boolean;
   readonly ports: number[];
@@ -209,7 +219,7 @@ export class ProcessCluster {
 
   /** Starts a replica that is not running, with more flags or the bundle of another build if given; resolves when it serves. */
   async start(index: number, more: readonly string[] = [], entry?: string): Promise<void> {
-    const { etcd, flags, readyMs } = this.#parts;
+    const { digestsCounts, etcd, flags, readyMs } = this.#parts;
     const servers = SERVERS.filter((name) => etcd || name !== "etcd");
     const command = entry === undefined ? this.#parts.command : this.#parts.command.with(-1, entry);
     const path = join(this.directoryOf(index), "log.jsonl");
@@ -221,7 +231,7 @@ export class ProcessCluster {
         ...flags,
         ...more,
       ],
-      { stdio: ["ignore", log, log, "ipc"] },
+      { stdio: ["ignore", log, log, "ipc"], env: { ...environment(), TEST_DIGESTS_COUNTS: digestsCounts ? "1" : "" } },
     );
     closeSync(log);
     this.#running.set(index, child);

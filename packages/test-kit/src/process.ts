@@ -39,7 +39,7 @@ export async function endProcess(child: ChildProcess, signal: NodeJS.Signals = "
   clearTimeout(timer);
 }
 
-function environment(): NodeJS.ProcessEnv {
+export function environment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_")));
 }
 

@@ -19,6 +19,11 @@ export class LevelCommands<V> extends Family<V> {
     }, "LEVEL.GET");
   }
 
+  /** Allows members to run the version with this level. In Byzantine mode, attach it to a vote of the operators. */
+  openUpgrade(level: number): Command<void> {
+    return write(nothing, "LEVEL.OPEN", level);
+  }
+
   /** It cannot be undone. Rejects until each member has reported support. In Byzantine mode, attach it to a vote of the operators. */
   raiseLevel(level: number): Command<void> {
     return write(nothing, "LEVEL.RAISE", level);

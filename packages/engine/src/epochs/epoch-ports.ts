@@ -102,6 +102,12 @@ export function machineOf<T extends Ticket>(
     get nextDeadline(): Millis {
       return machine.nextDeadline;
     },
+    get lacksCounts() {
+      return machine.lacksCounts === true;
+    },
+    get counterDecidedAt() {
+      return machine.counterDecidedAt ?? 0;
+    },
     get bytesPerSecond() {
       return machine.bytesPerSecond;
     },

@@ -123,10 +123,11 @@ export class Follower<T extends Ticket> {
 
   /**
    * Whether no source has the next commit any more. In Byzantine mode, one honest member that lacks it suffices, because a
-   * Byzantine source could supply one old commit in each turn.
+   * Byzantine source could supply one old commit in each turn. A newer build also cannot apply a commit in which a counter has decided.
    */
   get needsState(): boolean {
-    if (this.index === 0) return true;
+    if (this.index === 0 || (this.#queue[0]?.hasCounterDecided === true && this.#ports.history.lacksCounts))
+      return true;
     const { epoch } = this.#ports.epochs;
     if (epoch.fault.byzantine > 0 && stakeOf(epoch, [...this.#lacking]) > epoch.fault.byzantine) return true;
     if (this.#lacking.size === 0) return false;
@@ -179,6 +180,11 @@ export class Follower<T extends Ticket> {
     for (let commit = this.#queue[0]; commit !== undefined; commit = this.#queue[0]) {
       if (commit.index > history.index) {
         if (commit.index > until && commit !== history.partial) return false;
+        if (history.lacksCounts && commit.hasCounterDecided !== false && commit !== history.partial) {
+          // The attestation of a source is the voucher, so the follower fetches the commits of the own runtime again.
+          if (commit.hasCounterDecided === undefined) this.stop();
+          return false;
+        }
         if (loop.now() >= endsAt) return true;
         handover.attach(commit);
         const progress = history.apply(commit);

@@ -23,6 +23,8 @@ export interface EpochCommit<T extends Ticket = Ticket> extends Commit<T> {
   readonly epoch: number;
   /** The digest that the source has after this commit, if all replicas take one there. */
   readonly stateDigest?: Digest | undefined;
+  /** Whether a counter has decided in this commit, as the source says. Undefined for a commit of the own runtime. */
+  readonly hasCounterDecided?: boolean;
   readonly blocks: readonly (CommittedBlock<T> & { tickets: readonly T[] | undefined })[];
 }
 
@@ -38,6 +40,7 @@ interface Entry<T extends Ticket> {
   readonly weight: number;
   /** The own digest after the commit, if all replicas take one there. */
   stateDigest: Digest | undefined;
+  hasCounterDecided: boolean;
   /** The hash and the size of its encoding, once a follower has needed them. */
   encoded: { readonly hash: Uint8Array; readonly bytes: number } | undefined;
 }
@@ -99,6 +102,11 @@ export class History<T extends Ticket> {
   get membership(): Membership {
     this.#refresh();
     return this.#membership;
+  }
+
+  /** Whether this build needs to know that no counter has decided in the next commit (`order/vouchers.ts`). */
+  get lacksCounts(): boolean {
+    return this.#machine.lacksCounts === true;
   }
 
   /** The commit that is partly applied. */
@@ -193,7 +201,7 @@ export class History<T extends Ticket> {
       this.#entries = this.#entries.slice(this.#first);
       this.#first = 0;
     }
-    this.#entries.push({ commit, weight, stateDigest: undefined, encoded: undefined });
+    this.#entries.push({ commit, weight, stateDigest: undefined, hasCounterDecided: false, encoded: undefined });
     this.#weight += weight;
   }
 
@@ -205,6 +213,7 @@ export class History<T extends Ticket> {
     this.#index = machine.index;
     this.#membership = machine.membership;
     const entry = this.#entries.at(-1);
+    if (entry?.commit.index === this.#index) entry.hasCounterDecided = machine.counterDecidedAt === this.#index;
     if (entry?.commit.index === this.#index && isDigestDue(this.time, machine.time)) this.#compare(entry);
     this.time = machine.time;
     this.appliedAt = this.#loop.now();
@@ -224,13 +233,14 @@ function digestOfHashes(keys: Keys, hashes: readonly Uint8Array[]): Digest {
   return toHex(keys.hash(concatBytes(hashes)));
 }
 
-function encodeCommit({ commit, stateDigest = "" }: Entry<Ticket>): Uint8Array {
+function encodeCommit({ commit, hasCounterDecided, stateDigest = "" }: Entry<Ticket>): Uint8Array {
   const { blocks, digest, endsEpoch, epoch, index, time } = commit;
   const writer = new Writer(blocks.reduce((sum, { payload }) => sum + 48 + payload.length, 64));
   for (const value of [epoch, index, time, blocks.length]) writer.varint(value);
   writer.sizedHex(digest);
   writer.sizedHex(stateDigest);
   writer.flag(endsEpoch);
+  writer.flag(hasCounterDecided);
   for (const { aheadMs, author, commands, payload, round, time } of blocks) {
     for (const value of [author, round, time, aheadMs, commands]) writer.varint(value);
     writer.sized(payload);
@@ -256,6 +266,7 @@ export function decodeCommits<T extends Ticket>(
       reader.count(bytes.length, 6),
     ];
     const [digest, stateDigest, endsEpoch] = [reader.sizedHex(64), reader.sizedHex(64) || undefined, reader.flag()];
+    const hasCounterDecided = reader.flag();
     const blocks = Array.from({ length: count }, () => ({
       author: reader.varint(),
       round: reader.varint(),
@@ -266,7 +277,7 @@ export function decodeCommits<T extends Ticket>(
       tickets: undefined,
     }));
     if (index !== at) return undefined;
-    commits.push({ epoch, index, time, digest, stateDigest, endsEpoch, blocks });
+    commits.push({ epoch, index, time, digest, stateDigest, endsEpoch, hasCounterDecided, blocks });
     hashes.push(keys.hash(bytes.subarray(start, reader.offset)));
   }
   reader.end();

@@ -32,7 +32,17 @@ type Samples<Item extends { readonly kind: number }> = {
 };
 
 const MESSAGES: Samples<messages.Message> = {
-  HEADS: { ...clocks, rounds, majority: clocks, sentAt: 5, echo: 4, heldMs: 0.5, digestIndex: 200, digest },
+  HEADS: {
+    ...clocks,
+    rounds,
+    majority: clocks,
+    sentAt: 5,
+    echo: 4,
+    heldMs: 0.5,
+    counters: { appliedIndex: 201, counterDecidedAt: 7, lacksCounts: true },
+    digestIndex: 200,
+    digest,
+  },
   WANT: { rounds, position: 200, parts: 8 },
   SYNC_DONE: { outcome: messages.MORE, position: 200 },
   FETCH: { blocks: [ref] },

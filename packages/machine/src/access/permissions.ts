@@ -1,5 +1,6 @@
 // Decides whether a user may run a command with its keys and channels. The machine and the servers use the same code.
 
+import { uncounted } from "@quorate/counters";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { type Arguments, type KeyAccess, type KnownCommand, type KnownCommands, keysOf } from "../base/command.ts";
@@ -178,7 +179,8 @@ class CompiledSelector {
   permitsCommand(command: KnownCommand, words: Arguments): boolean {
     let isPermitted = this.#decided.get(command);
     if (isPermitted !== undefined) return isPermitted;
-    isPermitted = rulesPermit(this.#selector.commands, command, words);
+    // The categories come from the module, and only a replica without the answer asks for them.
+    isPermitted = uncounted(() => rulesPermit(this.#selector.commands, command, words));
     const isNamedInParts = command.subcommands !== undefined || this.#withArgument.has(command.name.toLowerCase());
     if (!isNamedInParts) this.#decided.set(command, isPermitted);
     return isPermitted;

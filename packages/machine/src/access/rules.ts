@@ -1,5 +1,6 @@
 // The rules of Redis's ACL for commands, keys and channels: changes a selector by one rule. permissions.ts evaluates selectors.
 
+import { uncounted } from "@quorate/counters";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { KnownCommands } from "../base/command.ts";
@@ -123,7 +124,7 @@ export function ruleNamesIn(table: KnownCommands): ReadonlySet<string> {
   if (known !== undefined) return known;
   const names = ["@all", ...table.ofServers.flatMap((name) => [name, name.split("|")[0]!])];
   for (const [name, command] of table) {
-    names.push(name, ...ruleCategories(command).map((category) => `@${category}`));
+    names.push(name, ...uncounted(() => ruleCategories(command)).map((category) => `@${category}`));
     if (command.subcommands !== undefined)
       names.push(...[...command.subcommands, "help"].map((each) => `${name}|${each}`));
   }

@@ -4,13 +4,17 @@
 // Each unit of work has a finite meter. Each commit also has a budget of steps and bytes, like the gas limit of a block. One command per
 // commit may exceed it, so that large commands do not starve; the commit budget does not pay for that command. A second such command is
 // postponed.
+//
+// A unit has two kinds of counts. Its code declares steps, which are the price that users see. The build also makes the code of
+// modules count its ticks and its allocations (docs/decisions/0037). These counters stop work whose price is missing or too low.
+import { ALLOCATION_MAX, type Counter, Tally, type TallyHost, uncounted } from "@quorate/counters";
 import { ByteSet } from "../base/byte-map.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { OverBudget } from "../base/command-error.ts";
 import { DEFAULT_CONFIG, type MachineConfig } from "../base/config.ts";
 import { errors } from "../base/errors.ts";
 import { allowGlobals } from "../base/forbidden-globals.ts";
-import { type ErrorReply, VALUE_BYTES } from "../base/reply.ts";
+import type { ErrorReply } from "../base/reply.ts";
 import { POSTPONED } from "./postponed.ts";
 
 /**
@@ -39,6 +43,13 @@ const LOADED_BYTES_MIN = 32;
 const BYTES_PER_STEP = 128;
 const UNPACKED_PER_STEP = 4;
 
+/** A unit costs a step for this many ticks, unless it has declared more steps. Large ordinary commands use at most 30 for a step. */
+export const TICKS_PER_STEP = 128;
+/** The ticks of this many steps cost nothing, so that a small command has the price that it declares. */
+const FREE_STEPS = 64;
+/** A passive capture may allocate this much, even if its command has nothing left. */
+const PASSIVE_ALLOCATION_MIN = 1024 * 1024;
+
 /** After this many steps of a command, the budget calls `onLong`. */
 const LONG_STEPS = 100_000;
 
@@ -62,16 +73,12 @@ export interface Meter {
   readonly stepsLeft: number;
   /** The bytes of large records that the running work may still read. */
   readonly readBytesLeft: number;
-  /** The sum of `build`. Code that drops the counted objects restores the earlier sum. */
-  builtBytes: number;
   /** Counts steps; by default one. A step takes about half a microsecond. */
   step(count?: number): void;
   /** Counts a loop over the bytes of strings. By default, a step pays for 128 bytes. */
   chargeScan(bytes: number, bytesPerStep?: number): void;
   /** Counts a small object that the unit keeps in memory, once for each `identity`. The first 1,024 of them are free. */
   chargeMemory(identity: unknown, bytes: number): void;
-  /** Counts objects that the running command may keep until it returns. They share the limit of its records. */
-  build(bytes: number): void;
   /** Counts values of a record before they are unpacked. The reply counts them too, but only if the command succeeds. */
   unpack(values?: number): void;
   /** Tells the replica that the work takes long. An interpreter calls it if it counts its own steps for a long time before `step`. */
@@ -102,6 +109,7 @@ export interface Cost {
 }
 
 const NO_COST: Cost = { steps: 0, bytes: 0 };
+const NO_COUNTS = { ticks: 0, bytes: 0 };
 const NO_WORDS: readonly ByteString[] = [];
 
 /** What the commands of a commit, or one query, have left together. */
@@ -115,6 +123,7 @@ class CommitBudget {
   /** Including the large command. */
   usedSteps = 0;
   usedBytes = 0;
+  allocatedBytes = 0;
   /** The sizes of the large records that were read, by key. */
   records: Map<ByteString, number> | undefined = undefined;
   scripts: ByteSet | undefined = undefined;
@@ -140,7 +149,7 @@ interface Passive {
 }
 
 /** What one unit of work may still use. */
-class UnitBudget {
+class UnitBudget implements TallyHost {
   steps = 0;
   bytes = 0;
   readBytes = 0;
@@ -162,7 +171,8 @@ class UnitBudget {
   loaded: Set<unknown> | undefined = undefined;
   /** Unpacked values that make no whole step yet. */
   unpaidValues = 0;
-  builtBytes = 0;
+  /** Counts the ticks and allocations. Undefined only between units. */
+  tally: Tally | undefined = undefined;
   passive: Passive | undefined = undefined;
   /** Of an outermost command: what the units inside it have left together. */
   inner: CommitBudget | undefined = undefined;
@@ -170,8 +180,16 @@ class UnitBudget {
   readonly limit: StepLimit;
   readonly parent: UnitBudget | undefined;
   commitBudget: CommitBudget;
+  readonly budget: Budget;
 
-  constructor(budgetClass: BudgetClass, limit: StepLimit, parent: UnitBudget | undefined, commitBudget: CommitBudget) {
+  constructor(
+    budget: Budget,
+    budgetClass: BudgetClass,
+    limit: StepLimit,
+    parent: UnitBudget | undefined,
+    commitBudget: CommitBudget,
+  ) {
+    this.budget = budget;
     this.budgetClass = budgetClass;
     this.limit = limit;
     this.parent = parent;
@@ -185,6 +203,14 @@ class UnitBudget {
     this.scriptBytes = this.scriptBytesGranted = scriptBytes;
     this.longAt = Math.max(0, steps - LONG_STEPS);
   }
+
+  exceeded(counter: Counter): Error | undefined {
+    return this.budget.counterExceeded(counter, this.limit);
+  }
+
+  long(): void {
+    this.budget.reportLong();
+  }
 }
 
 export const BACKGROUND_LIMIT: StepLimit = { steps: STEP_LIMIT_MAX, exceeded: errors.backgroundSteps.reply };
@@ -194,6 +220,14 @@ const AMPLE = 2 ** 40;
 export class Budget implements Meter {
   /** Called once in a unit of work that takes long. It must not use the machine. */
   onLong: (() => void) | undefined;
+  /** Called when a unit exceeds the limit of a counter. It must not use the machine. */
+  onCounterExceeded: ((counter: Counter, isStopped: boolean) => void) | undefined;
+  /** Called when a unit pays for more steps than it has declared. It must not use the machine. */
+  onCostRaised: ((declared: number, counted: number) => void) | undefined;
+  /** The ticks and the allocated bytes of the units of this commit. Tests add them to the digest. */
+  counts: Readonly<Record<Counter, number>> = NO_COUNTS;
+  /** Whether a counter has stopped a unit of this commit, or raised its cost. Another build may give such a commit another result. */
+  hasCounterDecided = false;
   /** The steps of all units that this process has ended. Only a difference is the same on all replicas. */
   stepsUsed = 0;
   /** The part of `stepsUsed` that passive captures have used. */
@@ -210,17 +244,23 @@ export class Budget implements Meter {
   #unit: UnitBudget;
   /** `#unit`, or that of a passive capture inside it. */
   #meter: UnitBudget;
+  /** Otherwise only the declared steps apply to the units of the commit. The counters always stop a query. */
+  #countersDecide = true;
+  #isInQuery = false;
 
   constructor(config: MachineConfig) {
     this.#config = config;
     this.#meter =
       this.#unit =
       this.#idle =
-        new UnitBudget("background", BACKGROUND_LIMIT, undefined, new CommitBudget(config));
+        new UnitBudget(this, "background", BACKGROUND_LIMIT, undefined, new CommitBudget(config));
     this.#refillIdle();
   }
 
-  beginCommit(): void {
+  beginCommit(countersDecide: boolean): void {
+    this.#countersDecide = countersDecide;
+    this.counts = NO_COUNTS;
+    this.hasCounterDecided = false;
     this.#idle.commitBudget = new CommitBudget(this.#config);
     this.#refillIdle();
   }
@@ -287,10 +327,62 @@ export class Budget implements Meter {
 
   /** Gives a unit of work its meter, until `end`. A command may always store its `words`, unless the commit has far exceeded its budget. */
   begin(budgetClass: BudgetClass, limit: StepLimit, words: readonly ByteString[] = NO_WORDS): void {
-    const config = this.#config;
-    const commitBudget = budgetClass === "query" ? new CommitBudget(config) : this.#unit.commitBudget;
-    const meter = new UnitBudget(budgetClass, limit, this.#unit, commitBudget);
+    const outer = this.#unit;
+    const commitBudget = budgetClass === "query" ? new CommitBudget(this.#config) : outer.commitBudget;
+    const meter = new UnitBudget(this, budgetClass, limit, outer, commitBudget);
     this.#unit = this.#meter = meter;
+    if (budgetClass === "query") this.#isInQuery = true;
+    this.#grant(meter, words);
+    let bytes = this.#config.allocatedBytesPerCommand;
+    // The units inside a command share its heap. Hooks finish what the commands of their commit have begun.
+    if (outer.budgetClass !== "background") bytes = Math.max(0, outer.tally!.bytesLeft);
+    else if (budgetClass === "background") bytes = Math.min(ALLOCATION_MAX, bytes + commitBudget.allocatedBytes);
+    this.#beginTally(meter, bytes);
+  }
+
+  #beginTally(meter: UnitBudget, bytes: number): void {
+    meter.tally = new Tally(meter, TICKS_PER_STEP * (meter.stepsGranted + FREE_STEPS), bytes);
+  }
+
+  /** Ends the tally of a meter. Returns its steps: the declared ones, or more if its ticks stand for more. */
+  #endTally(meter: UnitBudget): number {
+    const tally = meter.tally!;
+    tally.end();
+    // Work beyond the limit was refused before it was done.
+    const declared = meter.stepsGranted - (meter.steps > 0 ? meter.steps : 0);
+    if (!this.#isInQuery) {
+      this.counts = { ticks: this.counts.ticks + tally.ticks, bytes: this.counts.bytes + tally.bytes };
+      meter.commitBudget.allocatedBytes += tally.bytes;
+      if (!this.#countersDecide) return declared;
+    }
+    const counted = Math.min(meter.stepsGranted, Math.floor(tally.ticks / TICKS_PER_STEP) - FREE_STEPS);
+    if (counted <= declared) return declared;
+    if (this.#isInQuery) return counted;
+    this.hasCounterDecided = true;
+    if (tally.exceeded === undefined) uncounted(() => allowGlobals(() => this.onCostRaised?.(declared, counted)));
+    return counted;
+  }
+
+  /** Returns the error for a unit that has exceeded the limit of a counter, or undefined if the counters do not decide. */
+  counterExceeded(counter: Counter, limit: StepLimit): OverBudget | undefined {
+    const isStopped = this.#isInQuery || this.#countersDecide;
+    this.hasCounterDecided ||= isStopped && !this.#isInQuery;
+    allowGlobals(() => this.onCounterExceeded?.(counter, isStopped));
+    if (!isStopped) return undefined;
+    const { allocatedBytesPerCommand } = this.#config;
+    return new OverBudget(
+      counter === "ticks" ? limit.exceeded(limit.steps) : errors.commandAllocation.reply(allocatedBytesPerCommand),
+    );
+  }
+
+  /** The counters of the running work. */
+  get tally(): Tally {
+    return this.#meter.tally!;
+  }
+
+  #grant(meter: UnitBudget, words: readonly ByteString[]): void {
+    const config = this.#config;
+    const { budgetClass, commitBudget, limit } = meter;
     if (budgetClass === "background") {
       const bytes =
         Math.max(config.recordBytesPerCommand, DEFAULT_CONFIG.recordBytesPerCommand) + commitBudget.usedBytes;
@@ -323,8 +415,9 @@ export class Budget implements Meter {
     const meter = this.#unit;
     const { passive, commitBudget } = meter;
     this.#unit = this.#meter = meter.parent!;
-    // Work beyond the limit was refused before it was done.
-    const steps = meter.stepsGranted - (meter.steps > 0 ? meter.steps : 0) + (passive?.extraSteps ?? 0);
+    const steps = this.#endTally(meter) + (passive?.extraSteps ?? 0);
+    if (meter.budgetClass === "query") this.#isInQuery = false;
+    if (this.#unit.budgetClass !== "background") this.#unit.tally!.hold(meter.tally!.heldBytes);
     this.stepsUsed += steps;
     this.passiveSteps += passive?.steps ?? 0;
     if (meter.budgetClass === "background") return;
@@ -358,7 +451,9 @@ export class Budget implements Meter {
   child<T>(limit: StepLimit, run: () => T): T {
     this.begin("whole", limit);
     try {
-      return run();
+      const result = run();
+      this.tally.check();
+      return result;
     } finally {
       this.end();
     }
@@ -379,18 +474,21 @@ export class Budget implements Meter {
     const passive = (this.#unit.passive ??= { steps: 0, extraSteps: 0, extraBytes: 0, byRank: [] });
     const steps = Math.min(most?.steps ?? AMPLE, isWhole ? AMPLE : outer.steps);
     const bytes = Math.min(most?.bytes ?? AMPLE, isWhole ? AMPLE : outer.bytes);
-    const meter = (this.#meter = new UnitBudget(outer.budgetClass, outer.limit, outer, outer.commitBudget));
+    const meter = (this.#meter = new UnitBudget(this, outer.budgetClass, outer.limit, outer, outer.commitBudget));
     meter.give(steps, bytes, bytes, 0);
     meter.freeLoads = AMPLE;
     const longAt = (meter.longAt = outer.longAt === 0 ? 0 : Math.max(0, steps - LONG_STEPS + passive.steps));
+    this.#beginTally(meter, Math.max(PASSIVE_ALLOCATION_MIN, outer.tally?.bytesLeft ?? 0));
     try {
-      return run();
+      const result = run();
+      meter.tally!.check();
+      return result;
     } catch (error) {
       if (error instanceof OverBudget && isWhole) return undefined;
       throw error;
     } finally {
       this.#meter = outer;
-      const [usedSteps, usedBytes] = [steps - Math.max(0, meter.steps), bytes - Math.max(0, meter.bytes)];
+      const [usedSteps, usedBytes] = [this.#endTally(meter), bytes - Math.max(0, meter.bytes)];
       const before = this.usedByCapture(rank);
       passive.byRank[rank] = { steps: before.steps + usedSteps, bytes: before.bytes + usedBytes };
       passive.steps += usedSteps;
@@ -409,7 +507,7 @@ export class Budget implements Meter {
   /** Runs a part of the running command, and then forgets its work. */
   rehearse<T>(run: () => T): T {
     const unit = this.#unit;
-    const { grownBytes, passiveSteps, recordBytes, stepsUsed } = this;
+    const { counts, grownBytes, passiveSteps, recordBytes, stepsUsed } = this;
     const command = this.#outermostCommand!;
     const [kept, keptCommitBudget, { inner }] = [{ ...unit }, { ...unit.commitBudget }, command];
     unit.loaded &&= new Set(unit.loaded);
@@ -418,11 +516,11 @@ export class Budget implements Meter {
     unit.commitBudget.scripts &&= new ByteSet(unit.commitBudget.scripts);
     command.inner &&= Object.assign(new CommitBudget(this.#config), command.inner);
     try {
-      return run();
+      return unit.tally!.rehearse(run);
     } finally {
       Object.assign(unit, kept);
       Object.assign(unit.commitBudget, keptCommitBudget);
-      Object.assign(this, { grownBytes, passiveSteps, recordBytes, stepsUsed });
+      Object.assign(this, { counts, grownBytes, passiveSteps, recordBytes, stepsUsed });
       command.inner = inner;
     }
   }
@@ -439,7 +537,7 @@ export class Budget implements Meter {
   reportLong(): void {
     if (this.#meter.longAt === 0) return;
     this.#meter.longAt = 0;
-    if (this.onLong !== undefined) allowGlobals(this.onLong);
+    uncounted(() => allowGlobals(() => this.onLong?.()));
   }
 
   chargeScan(bytes: number, bytesPerStep: number = BYTES_PER_STEP): void {
@@ -472,23 +570,6 @@ export class Budget implements Meter {
     const unpaid = this.#meter.unpaidValues + values;
     this.#meter.unpaidValues = unpaid % UNPACKED_PER_STEP;
     this.step(Math.floor(unpaid / UNPACKED_PER_STEP));
-    this.build(VALUE_BYTES * values);
-  }
-
-  build(bytes: number): void {
-    const meter = this.#meter;
-    const max = this.#config.recordBytesPerCommand;
-    meter.builtBytes += bytes;
-    if (meter.builtBytes + meter.bytesGranted - meter.bytes > max && meter.budgetClass !== "background")
-      throw new OverBudget(errors.commandRecordBytes.reply(max));
-  }
-
-  get builtBytes(): number {
-    return this.#meter.builtBytes;
-  }
-
-  set builtBytes(bytes: number) {
-    this.#meter.builtBytes = bytes;
   }
 
   /** Counts a script as if no replica had compiled it before this commit. */
@@ -515,6 +596,7 @@ export class Budget implements Meter {
   /** A record that the unit has written is no longer in memory. */
   free(bytes: number): void {
     this.#meter.bytes += bytes + RECORD_BYTES;
+    this.#meter.tally?.hold(-bytes - RECORD_BYTES);
   }
 
   /** The kernel calls it for each small record that it reads: a cache, or a short part of the record, can keep it in memory. */
@@ -529,6 +611,7 @@ export class Budget implements Meter {
 
   #hold(bytes: number): void {
     this.#meter.bytes -= bytes;
+    this.#meter.tally?.hold(bytes);
     if (this.#meter.bytes < 0)
       throw new OverBudget(errors.commandRecordBytes.reply(this.#config.recordBytesPerCommand));
   }

@@ -1,6 +1,8 @@
 // User-defined modules: typed commands with their own state, executed like built-in commands. A module consists of
 // plain functions over JSON values. This file converts them to command definitions.
+
 import { InvariantError } from "@quorate/core";
+import { isCounted } from "@quorate/counters";
 import { userNameOf } from "../access/principals.ts";
 import { type ByteString, textOf, utf8 } from "../base/byte-string.ts";
 import { type CommandExample, NO_KEYS } from "../base/command.ts";
@@ -76,7 +78,8 @@ export function defineModule({ name, commands }: ModuleOptions): Module {
   const definitions = Object.entries(commands).map(([word, command]) =>
     define(name, word, typeof command === "function" ? { run: command } : command),
   );
-  return { name, families: [{ name, title: name, commands: definitions }] };
+  const functions = Object.values(commands).map((command) => (typeof command === "function" ? command : command.run));
+  return { name, isCounted: functions.every(isCounted), families: [{ name, title: name, commands: definitions }] };
 }
 
 function define(module: string, word: string, options: ModuleCommandOptions): CommandDefinition {

@@ -1,7 +1,9 @@
 // The determinism check for modules, for development. It runs each command twice from the same state and compares
 // replies and writes. It also forbids globals that differ between replicas. A violation throws an `InvariantError` that
 // names the command, so it cannot be mistaken for an error reply. Replicas with and without the check have the same state.
+
 import { InvariantError } from "@quorate/core";
+import { isCounted } from "@quorate/counters";
 import { forbidGlobals, isGuarded } from "../base/forbidden-globals.ts";
 import { packReply } from "../base/pack-reply.ts";
 import type { Reply } from "../base/reply.ts";
@@ -9,10 +11,22 @@ import type { KernelContext } from "../run/kernel-context.ts";
 import type { CommandDefinition, Module } from "../run/module.ts";
 import { StoreFailure } from "../store/store.ts";
 
+/** The names of the modules whose code does not count its work. One command of such a module can end or stall all replicas. */
+export const uncountedModules = (modules: readonly Module[]): readonly string[] =>
+  modules.filter((module) => !isCountedModule(module)).map(({ name }) => name);
+
+function isCountedModule(module: Module): boolean {
+  const { captures = {}, deadlines = [], families, records = [] } = module;
+  const holders = [module, captures, ...deadlines, ...records, ...families.flatMap(({ commands }) => commands)];
+  const functions = holders.flatMap((holder) => Object.values(holder).filter((value) => typeof value === "function"));
+  return module.isCounted ?? functions.every((run) => isCounted(run as () => unknown));
+}
+
 /** Adds the check to all commands, which then run twice. Hooks run once, without the forbidden globals. */
 export function guardModules(modules: readonly Module[]): readonly Module[] {
   return modules.map((module) => ({
     ...module,
+    isCounted: isCountedModule(module),
     families: module.families.map((family) => ({ ...family, commands: family.commands.map(guarded) })),
     deadlines: (module.deadlines ?? []).map((kind) => ({
       ...kind,

@@ -1,6 +1,8 @@
 // Limits of the machine. They decide which commands are rejected, so they must be equal on all replicas. They are part
 // of the committed configuration.
+
 import { DEFAULT_LIMITS, invariant, type Limits, WORDS_MAX } from "@quorate/core";
+import { ALLOCATION_MAX } from "@quorate/counters";
 
 export interface MachineConfig {
   /** Size of one command in the log. Commands that are larger than a block arrive in parts. */
@@ -33,7 +35,9 @@ export interface MachineConfig {
   readonly stepsPerSecond: number;
   /** The same for the bytes of their commands and records, unless `ALLOWANCE.SET` has set it. */
   readonly bytesPerSecond: number;
-  /** Memory of the records that one command writes, of the small ones that it reads, and of the objects that it builds from them. */
+  /** Memory that one command allocates, including its garbage and its records. A nested command returns its part when it ends. */
+  readonly allocatedBytesPerCommand: number;
+  /** Memory of the records that one command writes, and of the small ones that it reads. */
   readonly recordBytesPerCommand: number;
   /** The same for the commands of one commit, besides its large command. */
   readonly writtenBytesPerCommit: number;
@@ -97,6 +101,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   stepsPerCommit: 1_000_000,
   stepsPerSecond: 2_000_000,
   bytesPerSecond: 8 * 1024 * 1024,
+  allocatedBytesPerCommand: DEFAULT_LIMITS.allocatedBytesPerCommand,
   recordBytesPerCommand: 160 * 1024 * 1024,
   writtenBytesPerCommit: 16 * 1024 * 1024,
   readBytesPerCommit: 64 * 1024 * 1024,
@@ -124,12 +129,16 @@ export const DEFAULT_CONFIG: MachineConfig = {
 };
 
 /** The limits of a cluster. Commands can write, read and return its largest values as they can those of the default size. */
-export function configOf({ valueBytesMax }: Pick<Limits, "valueBytesMax">): MachineConfig {
+export function configOf({
+  allocatedBytesPerCommand,
+  valueBytesMax,
+}: Pick<Limits, "allocatedBytesPerCommand" | "valueBytesMax">): MachineConfig {
   const base = DEFAULT_CONFIG;
   const scaled = (limit: number): number => Math.ceil((limit * valueBytesMax) / base.valueBytesMax);
   const extraBytes = valueBytesMax - base.valueBytesMax;
   return {
     ...base,
+    allocatedBytesPerCommand,
     valueBytesMax,
     commandBytesMax: scaled(base.commandBytesMax),
     partBytesMax: scaled(base.partBytesMax),
@@ -149,5 +158,9 @@ export function checkConfig(config: MachineConfig): void {
       `machine limit ${name} must be a positive integer, not ${value}`,
     );
   }
+  invariant(
+    config.allocatedBytesPerCommand <= ALLOCATION_MAX,
+    "allocatedBytesPerCommand would not fit into its counter",
+  );
   invariant(config.keyBytesMax <= 1400, "keyBytesMax above 1400 would not fit into a store's keys");
 }

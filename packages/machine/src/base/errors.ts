@@ -49,6 +49,7 @@ const WORDS = {
     "ERR the module '{0}' is suspended, because its hook has failed; an administrator must run WORK.LIST and WORK.RETRY",
   workNotDroppable: "ERR the work {0} of the kind '{1}' is no deadline; retry it, or remove its index or feed",
   commandReadBytes: "ERR the command exceeds the limit of {0} read bytes; split it",
+  commandAllocation: "ERR the command allocates more than {0} bytes of memory; split it",
   commandRecordBytes: "ERR the command exceeds the limit of {0} bytes of records in memory; split it",
   commandScriptBytes: "ERR the command exceeds the limit of {0} bytes of scripts; split it",
   stepLimit: "ERR a limit of steps must be 0, or from {0} to {1}",

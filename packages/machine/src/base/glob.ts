@@ -15,12 +15,12 @@ type StepCounter = { step(count?: number): void };
 /** A condition for one character; `star` matches any number of characters. */
 type Symbol = "star" | ((character: string) => boolean);
 
-/** Compiles a pattern. The result tests whether a whole text matches. Commands of the machine must pass their budget. */
-export function globOf(pattern: ByteString, budget?: StepCounter): (text: ByteString) => boolean {
+/** Compiles a pattern. The result tests whether a whole text matches. Commands of the machine must pass their budget, here or to each test. */
+export function globOf(pattern: ByteString, budget?: StepCounter): (text: ByteString, steps?: StepCounter) => boolean {
   if (pattern.length > PATTERN_BYTES_MAX) throw errors.patternTooLong(PATTERN_BYTES_MAX);
   budget?.step(pattern.length);
   const symbols = symbolsOf(pattern);
-  return (text) => matches(symbols, text, budget);
+  return (text, steps = budget) => matches(symbols, text, steps);
 }
 
 /** Such a pattern also matches each text that begins with a matching one. */

@@ -1,7 +1,7 @@
 // The feature level of the cluster, and the levels that its members have reported. No key command reaches this record.
 //
 // The record begins with the level in all versions, so that each build can tell whether it may read the rest of a state.
-import type { EpochMember, Level, LevelSupport, MemberNumber } from "@quorate/core";
+import type { CommitIndex, EpochMember, Level, LevelSupport, MemberNumber } from "@quorate/core";
 import type { ByteString } from "../base/byte-string.ts";
 import { Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
@@ -12,6 +12,10 @@ export interface LevelRecord {
   readonly level: Level;
   /** The last report of each member and observer. A replica that has never reported supports only `level`. */
   readonly reports: ReadonlyMap<MemberNumber, LevelSupport>;
+  /** The level of the upgrade that the operators have opened. No upgrade is open unless it is above `level`. */
+  readonly opened: Level;
+  /** The last commit in which a counter has stopped a unit or raised its cost; 0 if there is none. */
+  readonly counterDecidedAt: CommitIndex;
   /** The epoch of the last raise, and the level with which that epoch began. */
   readonly raise?: { readonly epoch: number; readonly from: Level };
 }
@@ -33,6 +37,16 @@ export const nextSupport = ({ reports }: LevelRecord, replica: MemberNumber, lev
 export const commonLevel = (record: LevelRecord, members: readonly EpochMember[]): Level =>
   Math.min(...members.map(({ number }) => supportOf(record, number)));
 
+/**
+ * Whether members may run builds with different counts. In Byzantine mode a report does not show that, because one member could
+ * switch the counters off with a false report.
+ */
+export function isUpgrading(record: LevelRecord, members: readonly EpochMember[], isByzantine: boolean): boolean {
+  if (record.opened > record.level) return true;
+  if (isByzantine || record.reports.size === 0) return false;
+  return members.some(({ number }) => supportOf(record, number) > record.level);
+}
+
 /** The level in a record of any version; undefined if the cluster still has that of its genesis. */
 export const levelIn = (record: ByteString | undefined): Level | undefined =>
   record === undefined ? undefined : new Unpacker(record).varint();
@@ -53,12 +67,14 @@ export class Levels {
   /** With the commands of the present commit. Costs no steps, because the record has a small limit. */
   get record(): LevelRecord {
     const record = this.#batch.peek(LEVELS_KEY);
-    if (record === undefined) return { level: this.#first, reports: new Map() };
+    if (record === undefined) return { level: this.#first, opened: 0, counterDecidedAt: 0, reports: new Map() };
     const from = new Unpacker(record);
-    const level = from.varint();
+    const [level, opened, counterDecidedAt] = [from.varint(), from.varint(), from.varint()];
     const readReport = () => [from.varint(), { level: from.varint(), count: from.varint() }] as const;
     const reports = new Map(Array.from({ length: from.varint() }, readReport));
-    return from.done ? { level, reports } : { level, reports, raise: { epoch: from.varint(), from: from.varint() } };
+    return from.done
+      ? { level, opened, counterDecidedAt, reports }
+      : { level, opened, counterDecidedAt, reports, raise: { epoch: from.varint(), from: from.varint() } };
   }
 
   /** The members that have not reported this level. */
@@ -71,16 +87,24 @@ export class Levels {
     this.#write({ ...this.record, reports });
   }
 
+  noteCounterDecision(commit: CommitIndex): void {
+    this.#write({ ...this.record, counterDecidedAt: commit });
+  }
+
+  open(level: Level): void {
+    this.#write({ ...this.record, opened: level });
+  }
+
   /** `epoch` is the present one. It keeps the level with which it began. */
   raise(level: Level, epoch: number): void {
     const { record } = this;
     this.#write({ ...record, level, raise: { epoch, from: levelOfEpoch(record, epoch) } });
   }
 
-  #write({ level, raise, reports }: LevelRecord): void {
+  #write({ counterDecidedAt, level, opened, raise, reports }: LevelRecord): void {
     const numbers = [...reports].flatMap(([replica, report]) => [replica, report.level, report.count]);
     if (raise !== undefined) numbers.push(raise.epoch, raise.from);
-    this.#batch.put(LEVELS_KEY, [level, reports.size, ...numbers].map(varint).join(""));
+    this.#batch.put(LEVELS_KEY, [level, opened, counterDecidedAt, reports.size, ...numbers].map(varint).join(""));
     this.#mayHaveChanged = true;
   }
 

@@ -4,6 +4,7 @@
 // Old records are removed by count and by age in log time. A reader that asks for a removed revision gets `compacted`.
 
 import { type CommitIndex, invariant, type Millis } from "@quorate/core";
+import { allocate } from "@quorate/counters";
 import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { ByteString } from "../base/byte-string.ts";
@@ -11,6 +12,7 @@ import type { MachineConfig } from "../base/config.ts";
 import { nameOfKey, tenantOf } from "../base/database-names.ts";
 import { logKey, tombstoneKey } from "../base/layout.ts";
 import { readU48, sized, Unpacker, varint } from "../base/packing.ts";
+import { VALUE_BYTES } from "../base/reply.ts";
 import type { Batch } from "../store/batch.ts";
 
 /** Whether the key existed before and after the change. The index of an effect is its code in records. */
@@ -180,6 +182,7 @@ function unpackChanges(first: number, record: ByteString, budget: Budget): Chang
   const unpacker = new Unpacker(record);
   const { count, index, time } = unpackHead(unpacker);
   budget.unpack(CHANGE_VALUES * count);
+  allocate(VALUE_BYTES * CHANGE_VALUES * count);
   const changes: Change[] = [];
   for (let offset = 0; offset < count; offset++) {
     const effect = EFFECTS[unpacker.byte()]!;

@@ -9,6 +9,7 @@
 // The same applies to a hash whose fields have all expired. A key has one deadline: its expiry, or an earlier one of a field.
 
 import { invariant, type Millis } from "@quorate/core";
+import { allocate } from "@quorate/counters";
 import type { Budget } from "../accounts/budget.ts";
 import type { Deadline, Deadlines } from "../accounts/deadlines.ts";
 import type { Meta } from "../accounts/meta.ts";
@@ -217,7 +218,7 @@ export class Keyspace {
   readCollection(key: ByteString, type: KeyType): Collection | undefined {
     const entry = this.readAs(key, type);
     if (entry === undefined) return undefined;
-    this.#budget.build(OPEN_COLLECTION_BYTES);
+    allocate(OPEN_COLLECTION_BYTES);
     return this.open(entry);
   }
 

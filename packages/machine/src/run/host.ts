@@ -178,7 +178,7 @@ export interface Membership {
   seatMembers(next: readonly EpochMember[], fault: FaultBounds, stays: (member: EpochMember) => boolean): void;
   /** Begins the change to a cryptographic digest if the users allow Byzantine mode. Returns whether that mode can begin now. */
   prepareByzantineMode(): boolean;
-  /** Raises the feature level, unless a member lacks it. */
+  /** Raises the feature level. If a member lacks it, opens the upgrade instead, as `LEVEL.OPEN` does. */
   raiseLevel(level: Level): void;
 }
 

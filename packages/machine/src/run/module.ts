@@ -16,6 +16,7 @@
 //    estimates such as TTL, and `context.random` is seeded by the commit. Do not depend on a clock or a locale.
 //    Keep strings of clients in a `ByteMap` or `ByteSet`. Limit the length of a text before a regular expression repeats a
 //    group over it, and never spread a list of any length into a call: both use the stack.
+//    Keep nothing between commands, except through `cached`.
 // 6. Write examples. The tests run them in order on an empty machine and compare the output exactly.
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
 // 8. Each change of a result or a record needs a feature level: see CONTRIBUTING.md.
@@ -60,6 +61,8 @@ export interface Module<Context = CommandContext> {
   /** The names of its kinds of records and deadlines begin with it. */
   readonly name: string;
   readonly families: readonly CommandFamily<Context>[];
+  /** For a module that wraps functions of an application: whether the build counts those. Default: the kernel looks at its functions. */
+  readonly isCounted?: boolean;
   /** The commands that the service's server answers itself, so that rules of users can name them: `select`, `client|kill`. */
   readonly serverCommands?: readonly string[];
   /** The module changes the members and the observers, through `context.membership`. No command does then. */

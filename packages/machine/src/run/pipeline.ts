@@ -35,7 +35,9 @@ function contain(work: Work, context: Executor): Outcome {
   budget.begin(work.budgetClass, work.limit, work.command?.words);
   try {
     context.databases.select(work.database);
-    return { kind: "done", reply: work.run() };
+    const reply = work.run();
+    budget.tally.check();
+    return { kind: "done", reply };
   } catch (thrown) {
     context.savepoints.rollback(before);
     const error = withinReplyLimit(thrown, work);

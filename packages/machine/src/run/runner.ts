@@ -10,6 +10,7 @@ import {
   type Millis,
   printRejection,
 } from "@quorate/core";
+import { type Counter, uncounted } from "@quorate/counters";
 import type { Guard } from "../access/guard.ts";
 import type { Owner, Owners } from "../access/owners.ts";
 import { SYSTEM } from "../access/principals.ts";
@@ -86,6 +87,10 @@ export interface WorkObserver {
   /** The unit has thrown an exception that is no declared error. */
   defect?: ((name: string, kind: string, error: unknown) => void) | undefined;
   script?: ScriptObserver | undefined;
+  /** A unit or a query has exceeded the limit of a counter. During an upgrade, the counter does not stop a unit. */
+  counterExceeded?: ((counter: Counter, isStopped: boolean) => void) | undefined;
+  /** A unit has done more work than its declared steps cover, and pays for the counted steps. */
+  costRaised?: ((declared: number, counted: number) => void) | undefined;
 }
 
 export interface RunnerOptions {
@@ -206,16 +211,18 @@ export class Runner implements Executor {
     this.#pipeline = pipeline(stages, this);
     this.#work = this.#outermost = this.#idle = this.#idleWork(0);
     this.membership = membershipOf(this);
-    this.scripts = new Scripts(this, (words, author) => observer.script?.(words, author));
+    this.scripts = new Scripts(this, (words, author) => {
+      if (observer.script !== undefined) uncounted(() => observer.script!(words, author));
+    });
     for (const module of watching) if (module.watch) this.watchers.set(module.name, module.watch(this));
   }
 
   /** `aheadMs` is for the commands of timers. */
-  beginCommit(context: ApplyContext, aheadMs: Millis): void {
+  beginCommit(context: ApplyContext, aheadMs: Millis, countersDecide: boolean): void {
     this.#begin(context, aheadMs);
     this.commandCount = 0;
     this.replyBytesLeft = this.config.replyBytesPerCommit;
-    this.budget.beginCommit();
+    this.budget.beginCommit(countersDecide);
     this.budget.countsGrowth = this.isByzantine;
   }
 
@@ -339,7 +346,7 @@ export class Runner implements Executor {
   }
 
   reportDefect(error: unknown): void {
-    if (!this.isQuery) this.#observer.defect?.(this.workName, this.workKind, error);
+    if (!this.isQuery) uncounted(() => this.#observer.defect?.(this.workName, this.workKind, error));
   }
 
   /** Runs a command of a block. */
@@ -461,7 +468,8 @@ export class Runner implements Executor {
     budget.step(CALL_STEPS);
     const before = isPlainRead(found) ? undefined : this.savepoints.save();
     const wasInScript = this.#isInScript;
-    const { builtBytes } = budget;
+    const { tally } = budget;
+    const allocation = tally.mark();
     this.#depth++;
     try {
       if (this.#depth > NESTING_MAX) throw errors.nestedTooDeeply();
@@ -481,7 +489,7 @@ export class Runner implements Executor {
       return this.#innerReply(reply, found);
     } finally {
       if (before !== undefined) this.savepoints.release(before);
-      budget.builtBytes = builtBytes;
+      tally.release(allocation);
       this.#depth--;
       this.#isInScript = wasInScript;
     }

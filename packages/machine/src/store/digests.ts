@@ -63,10 +63,11 @@ export class Digests {
     return this.#content instanceof MovingContent;
   }
 
-  add({ index, time, chainDigest }: ApplyContext, replies: readonly (readonly Reply[])[]): void {
+  /** `counts` is empty except in tests. */
+  add({ index, time, chainDigest }: ApplyContext, replies: readonly (readonly Reply[])[], counts: string): void {
     let results = this.#running + varint(index) + varint(time) + sized(chainDigest);
     for (const group of replies) for (const reply of group) results += packReply(reply);
-    this.#running = this.#digesters[this.digester].digest(results);
+    this.#running = this.#digesters[this.digester].digest(results + counts);
   }
 
   /** The hash of a record of the store; undefined if there is none. */

@@ -22,6 +22,8 @@ import { UsageError } from "./base/exit-code.ts";
 import { type Context, commandName } from "./base/io.ts";
 import { servicesWithLedger } from "./base/ledger-option.ts";
 import {
+  HEAP_MIB_HELP,
+  heapMib,
   JSON_HELP,
   list,
   operatorKey,
@@ -144,6 +146,7 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
         .default("fsync" as const),
     )
     .option("--value-mib <MiB>", VALUE_MIB_HELP, valueMib)
+    .option("--heap-mib <MiB>", HEAP_MIB_HELP, heapMib)
     .option("--json", JSON_HELP);
 }
 
@@ -167,6 +170,7 @@ async function createCluster(
     durability,
     secure,
     valueMib: options.valueMib,
+    heapMib: options.heapMib,
     ...content,
   });
   const written = members.map(({ name, stake, peer, servers }) => ({

@@ -23,7 +23,8 @@ export function addLevel(program: Command, context: Context): void {
       "after",
       `
 Upgrade the spares, the observers, and the members one at a time, then raise the level. Until then, all replicas behave
-as the earlier version does, and can return to that version. A raise cannot be undone. See docs/upgrades.md.
+as the earlier version does, and can return to that version. A raise cannot be undone.
+In Byzantine mode, open the upgrade before the first member gets the new version. See docs/upgrades.md.
 
 Exit codes:
   ${EXIT.ok} done; ${EXIT.failed} refused, and nothing changed; ${EXIT.unavailable} no quorum, and nothing changed;
@@ -31,7 +32,7 @@ Exit codes:
 
 --json prints one object:
   show:  { current, possible, build, members: [{ name, level }], observers: [{ name, level }] }
-  raise: { level }, in Byzantine mode also { vote }
+  open, raise: { level }, in Byzantine mode also { vote }
 
 Examples:
   quorate level
@@ -45,6 +46,16 @@ Examples:
       const status = bodyOf<StatusReport>(await new Remote(options, context.env).get("/v1/status"));
       context.stdout(`${options.json ? JSON.stringify(status.level) : printLevel(status, commandName(context.env))}\n`);
     });
+  withRemoteOptions(
+    level.command("open").description("allow members to run a newer version; Byzantine mode needs this first"),
+  )
+    .argument(
+      "[level]",
+      "the level of that version (default: the next one); the present level closes the upgrade",
+      wholeNumber(1, 1_000_000),
+    )
+    .option("--json", JSON_HELP)
+    .action((wanted, options) => open(wanted, options, context));
   withRemoteOptions(level.command("raise").description("raise the level; earlier versions cannot run afterwards"))
     .argument("[level]", "the new level (default: the highest that all members support)", wholeNumber(1, 1_000_000))
     .option("--force", "also if a member is down, or an observer lacks the level")
@@ -90,6 +101,31 @@ function risksOf(status: StatusReport, level: number): readonly string[] {
   ].filter((risk) => risk !== "");
 }
 
+/** Runs a command, or opens a vote of the operators on it in Byzantine mode. Returns the id of that vote. */
+async function administer(
+  remote: Remote,
+  status: StatusReport,
+  title: string,
+  words: string[],
+): Promise<number | undefined> {
+  const isByzantine = status.cluster.fault.byzantine > 0;
+  const request = { words: isByzantine ? operatorsVote(title, words) : words };
+  const { reply } = bodyOf<{ readonly reply: number }>(await remote.post("/v1/commands", request));
+  return isByzantine ? reply : undefined;
+}
+
+async function open(wanted: number | undefined, options: Options, context: Context): Promise<void> {
+  const remote = new Remote(options, context.env);
+  const status = bodyOf<StatusReport>(await remote.get("/v1/status"));
+  const { current } = status.level;
+  const level = wanted ?? current + 1;
+  const title = level > current ? `open the upgrade to feature level ${level}` : "close the upgrade";
+  const vote = await administer(remote, status, title, ["LEVEL.OPEN", String(level)]);
+  const done = level > current ? `The upgrade to level ${level} is open.` : "No upgrade is open.";
+  const text = vote === undefined ? done : printVote(vote, commandName(context.env));
+  context.stdout(`${options.json ? JSON.stringify({ level: current, vote }) : text}\n`);
+}
+
 async function raise(wanted: number | undefined, options: Options, context: Context): Promise<void> {
   const remote = new Remote(options, context.env);
   const status = bodyOf<StatusReport>(await remote.get("/v1/status"));
@@ -112,10 +148,7 @@ async function raise(wanted: number | undefined, options: Options, context: Cont
       "needs-force",
       `${risks.join(". ")}. Nothing has changed. If it is intended, repeat it with --force`,
     );
-  const words = ["LEVEL.RAISE", String(level)];
-  const isByzantine = status.cluster.fault.byzantine > 0;
-  const request = { words: isByzantine ? operatorsVote(`raise the feature level to ${level}`, words) : words };
-  const { reply } = bodyOf<{ readonly reply: number }>(await remote.post("/v1/commands", request));
-  if (isByzantine) print(printVote(reply, commandName(context.env)), { level: current, vote: reply });
+  const vote = await administer(remote, status, `raise the feature level to ${level}`, ["LEVEL.RAISE", String(level)]);
+  if (vote !== undefined) print(printVote(vote, commandName(context.env)), { level: current, vote });
   else print(`The cluster has level ${level}. Versions without that level cannot run in it any more.`, { level });
 }

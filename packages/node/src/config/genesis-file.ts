@@ -2,6 +2,7 @@
 // unknown fields, or of another version, is refused.
 import { randomBytes } from "node:crypto";
 import {
+  allocationFor,
   ConfigurationError,
   checkLevel,
   checkLimits,
@@ -20,6 +21,7 @@ import { checkFirstUsers } from "@quorate/machine";
 import type { BackupFacts } from "@quorate/replica";
 import { z } from "zod";
 import { checkServices, SERVICES } from "../services/services.ts";
+import { heapBytesOfMachine } from "./heap.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 
 export type BackupOfGenesis = Pick<BackupFacts, "level" | "valueBytesMax"> & { readonly hash: string };
@@ -31,17 +33,22 @@ export function newGenesis(
     fault,
     operators,
     limits: chosen,
+    heapBytes,
     services,
     users,
   }: Pick<Genesis, "members" | "fault" | "operators" | "services" | "users"> & {
     readonly limits?: Partial<Limits> | undefined;
+    /** The heap of the smallest replica. Commands may allocate what fits into it. Default: the heap of this process. */
+    readonly heapBytes?: number | undefined;
   },
   /** The backup with which the cluster starts. */
   backup?: BackupOfGenesis,
 ): Genesis {
   createCommittee({ members, fault });
   checkOperators(operators);
-  const limits = { ...DEFAULT_LIMITS, valueBytesMax: backup?.valueBytesMax ?? DEFAULT_LIMITS.valueBytesMax, ...chosen };
+  const valueBytesMax = chosen?.valueBytesMax ?? backup?.valueBytesMax ?? DEFAULT_LIMITS.valueBytesMax;
+  const allocatedBytesPerCommand = allocationFor(heapBytes ?? heapBytesOfMachine(), valueBytesMax);
+  const limits = { ...DEFAULT_LIMITS, valueBytesMax, allocatedBytesPerCommand, ...chosen };
   checkLimits(limits);
   checkServices({ services });
   const genesis: Genesis = {

@@ -201,6 +201,7 @@ interface Parsed {
   readonly skip?: readonly string[];
   readonly snapshot?: { readonly rate?: number };
   readonly minimum?: { readonly byzantine?: number };
+  readonly unsafe?: { readonly heap?: boolean };
   readonly access?: "open" | "users";
   readonly insecure?: boolean;
   readonly encryption?: { readonly variable?: string; readonly command?: string };
@@ -264,6 +265,7 @@ function assemble(
     skip: parsed.skip ?? [],
     snapshotBytesPerSecond: (parsed.snapshot?.rate ?? 128) * 2 ** 20,
     byzantineMin: parsed.minimum?.byzantine ?? 0,
+    allowsSmallHeap: parsed.unsafe?.heap ?? false,
     access: parsed.access ?? "open",
     insecure: parsed.insecure ?? false,
     encryption: keySources((kind) => (kind === "file" ? path("encryption.file") : parsed.encryption?.[kind])),

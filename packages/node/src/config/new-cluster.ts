@@ -2,11 +2,21 @@
 // has it is complete and durable.
 //
 // Replicas never create a data directory themselves: one that lost its disk would start a second history.
+
 import { createReadStream } from "node:fs";
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { join } from "node:path";
-import { type CommitteeOptions, createCommittee, type FaultBounds, type Genesis, genesisHash } from "@quorate/core";
+import {
+  ALLOCATED_BYTES_MIN,
+  type CommitteeOptions,
+  createCommittee,
+  DEFAULT_LIMITS,
+  type FaultBounds,
+  type Genesis,
+  genesisHash,
+  heapBytesFor,
+} from "@quorate/core";
 import {
   createDataDirectory,
   createNodeCrypto,
@@ -27,6 +37,7 @@ import { completeServices, SERVERS, type ServerFlags, serversWith } from "../ser
 import { AUTHORITY_FILES, makeCredentials, SERVER_FILES, type SecureOptions } from "./credentials.ts";
 import type { KeySource } from "./encryption-keys.ts";
 import { type BackupOfGenesis, newGenesis, printGenesis } from "./genesis-file.ts";
+import { heapBytesOfMachine } from "./heap.ts";
 import { ConfigProblems } from "./problem.ts";
 import { writeWholeFile } from "./whole-file.ts";
 
@@ -68,6 +79,8 @@ export interface NewClusterOptions {
   readonly durability: Durability;
   /** Size of the largest value; default: that of the backup, or 8 MiB. */
   readonly valueMib?: number | undefined;
+  /** The heap of the smallest replica; default: what this machine can give to each replica that it runs. */
+  readonly heapMib?: number | undefined;
   readonly services?: Genesis["services"];
   readonly users?: Genesis["users"];
   /** Creates an administrator and certificates. */
@@ -87,8 +100,14 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
   }
 }
 
+function checkHeapOption(heapMib: number, valueBytesMax: number = DEFAULT_LIMITS.valueBytesMax): void {
+  const leastMib = heapBytesFor({ allocatedBytesPerCommand: ALLOCATED_BYTES_MIN, valueBytesMax }) / 2 ** 20;
+  const what = `${heapMib}, but values of ${valueBytesMax / 2 ** 20} MiB need a heap of at least ${leastMib} MiB`;
+  if (heapMib < leastMib) throw new ConfigProblems([{ key: "heap-mib", where: "--heap-mib", what }]);
+}
+
 async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
-  const { candidates = [], directory, members, fault, valueMib } = options;
+  const { candidates = [], directory, members, fault, heapMib, valueMib } = options;
   const keyed = [...members, ...candidates].map((member, at) => {
     return { ...member, key: makeKeyPair(), isMember: at < members.length };
   });
@@ -98,9 +117,11 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
     fault,
   };
   createCommittee(committee);
+  const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
+  if (heapMib !== undefined) checkHeapOption(heapMib, limits.valueBytesMax ?? options.backup?.valueBytesMax);
+  const heapBytes = heapMib === undefined ? heapBytesOfMachine(options.isLocal ? keyed.length : 1) : heapMib * 2 ** 20;
   await makeFolders(directory, 0o777);
   await checkEmpty(directory);
-  const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
   const founders = keyed.map(({ isMember, key: { privateKey, publicKey }, name, peer }) => {
     return {
       name,
@@ -113,7 +134,10 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
   const services = await completeServices(options.services, founders);
   const credentials = options.secure && (await makeCredentials(options.secure, options.fault.byzantine > 0));
   const users = credentials ? [...credentials.users, ...(options.users ?? [])] : options.users;
-  const genesis = newGenesis({ ...committee, operators: options.operators, limits, services, users }, options.backup);
+  const genesis = newGenesis(
+    { ...committee, operators: options.operators, limits, heapBytes, services, users },
+    options.backup,
+  );
   syncWithParents([directory], REPEAT);
   await claim(directory, keyed[0]!.name);
   try {

@@ -34,6 +34,7 @@ export interface ReplicaConfig {
   readonly skip: readonly string[];
   readonly snapshotBytesPerSecond: number;
   readonly byzantineMin: number;
+  readonly allowsSmallHeap: boolean;
   /** `users`: clients must sign in. */
   readonly access: "open" | "users";
   readonly insecure: boolean;

@@ -98,6 +98,13 @@ export const SETTINGS: readonly Setting[] = [
     default: "0",
   },
   {
+    key: "unsafe.heap",
+    help: "start even if the heap is too small for the limits of the cluster; a large command can then end this replica",
+    fromText: yesNo,
+    schema: z.boolean({ error: "give true or false" }),
+    default: "false",
+  },
+  {
     key: "access",
     help: "users: clients must sign in, even if no user exists yet",
     value: "open|users",

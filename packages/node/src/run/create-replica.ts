@@ -41,6 +41,7 @@ export interface ReplicaOptions
       | "logger"
       | "onStep"
       | "skip"
+      | "allowsSmallHeap"
       | "snapshotBytesPerSecond"
       | "byzantineMin"
       | "clock"

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { appendFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
+import { heapBytesFor } from "@quorate/core";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import { afterEach, describe, expect, it, onTestFinished } from "vitest";
@@ -134,11 +135,12 @@ describe("start", () => {
     expect(stderr).toContain("EADDRINUSE");
   });
 
-  it("exits 7 if the heap is too small for the largest value, and names the option of Node.js", async () => {
-    const { config } = await initialize("--value-mib", "32");
+  it("exits 7 if the heap is too small for the limits, and names the option of Node.js", async () => {
+    const { config } = await initialize("--value-mib", "32", "--heap-mib", "1280");
+    const limits = { valueBytesMax: 32 * 2 ** 20, allocatedBytesPerCommand: 256 * 2 ** 20 };
     const { code, stderr } = await runProcess(["--max-old-space-size=256"], ["--config", config, ...FREE_PORTS]);
     expect(code).toBe(7);
-    expect(stderr).toContain("--max-old-space-size=1024");
+    expect(stderr).toContain(`--max-old-space-size=${heapBytesFor(limits) / 2 ** 20}`);
   });
 
   it("exits 8 if the log is corrupt, and recovers with --rebuild", async () => {

@@ -1,7 +1,9 @@
 // Runs docs/tls.md with real programs, on addresses of this machine.
+
 import { execFile, execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
+import { LOADER } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 
 import { HOST, startSecure } from "./secure-cluster.ts";
@@ -23,7 +25,7 @@ describe("a cluster of quorate init --secure", () => {
     async () => {
       const { http, log, made, redis, root, token } = await startSecure(["a", "b", "c"]);
       const shell = async (script: string): Promise<string> => {
-        const quorate = `quorate() { "${process.execPath}" --conditions=@quorate/source --import ${import.meta.resolve("tsx")} "${BIN}" "$@"; }`;
+        const quorate = `quorate() { "${process.execPath}" --conditions=@quorate/source --import ${LOADER} "${BIN}" "$@"; }`;
         const here = script
           .replaceAll("10.0.0.1", HOST)
           .replace(/([: ])([78])001\b/g, (_, sign, kind) => sign + (kind === "7" ? redis : http));

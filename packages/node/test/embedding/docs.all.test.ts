@@ -53,7 +53,7 @@ describe("docs/embedding.md", () => {
   });
 
   it.each(shown.map(({ title, code }, at) => ({ title, code, at })))("runs: $title", async ({ code, at }) => {
-    const loader = pathToFileURL(join(root, "node_modules/tsx/dist/loader.mjs")).href;
+    const loader = pathToFileURL(join(root, "scripts/loader.mjs")).href;
     const { stdout } = await node("--conditions=@quorate/source", "--import", loader, fileOf(at));
     const promised = [...code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)].map(([, text]) => text);
     expect(promised.length).toBeGreaterThan(0);

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { DEFAULT_CONFIG } from "@quorate/machine";
-import { atEnd, SEED, scaled } from "@quorate/test-kit";
+import { atEnd, LOADER, SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { EXAMPLES, userOf } from "./examples.ts";
 import { World } from "./world.ts";
@@ -14,7 +14,7 @@ const HEAP_MB = 96;
 it("the worst inputs of all families and kinds fit into a fixed heap", async () => {
   const stride = scaled({ small: 40, all: 10, long: 1 });
   const file = fileURLToPath(new URL("heap-process.ts", import.meta.url));
-  const flags = ["--conditions=@quorate/source", "--import", "tsx", `--max-old-space-size=${HEAP_MB}`];
+  const flags = ["--conditions=@quorate/source", "--import", LOADER, `--max-old-space-size=${HEAP_MB}`];
   const child = spawn(process.execPath, [...flags, file, String(stride), String(SEED)], {
     stdio: ["ignore", "pipe", "pipe"],
   });

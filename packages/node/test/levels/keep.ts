@@ -63,6 +63,8 @@ async function keep(mode: (typeof MODES)[number], scratch: string, folder: strin
   const byzantine = mode === "crash" ? 0 : 1;
   const genesis = newGenesis({
     ...EXAMPLE_GENESIS,
+    // The lowest limits, so that each machine can run the kept files.
+    heapBytes: 0,
     members: membersOf(3 + byzantine),
     fault: { crash: 1 - byzantine, byzantine },
   });

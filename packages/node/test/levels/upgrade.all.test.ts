@@ -193,14 +193,25 @@ it("an upgraded observer is ready before the raise, and one of the earlier build
   expect(await ask(cluster, observer, "SET k v")).toEqual(["STORED"]);
 });
 
-it("in Byzantine mode, clients get equal answers of both builds, and a vote of the operators raises the level", async () => {
+it("in Byzantine mode, clients get equal answers of both builds, and votes of the operators open the upgrade and raise the level", async () => {
   const cluster = await startProcessCluster({ replicas: 4 });
   const urls = [0, 1, 2, 3].map((replica) => cluster.httpUrl(replica));
   const keyFile = join(temporaryDirectory("operator"), "key.pem");
   const key = (await run("key", "make", keyFile)).stdout.trim();
   const enter = async () => (await ask(cluster, 0, `MEMBER.FAULTS 0 1 OPERATORS MAJORITY ${key}`))[0] === ":1";
   await waitUntil(enter, "Byzantine mode", 60_000);
-  for (const replica of [0, 1]) await install(cluster, replica, next);
+  const approve = async (...verb: readonly string[]): Promise<void> => {
+    const vote = /vote cast (\d+) yes/.exec((await run("level", ...verb, "--url", urls[3]!)).stdout)![1]!;
+    const { stdout } = await run("vote", "cast", vote, "yes", "--key", keyFile, "--url", urls.slice(1).join());
+    expect(stdout).toContain("approved");
+  };
+  await cluster.stop(0);
+  const started = cluster.start(0, [], next);
+  const whyNot = () => fetch(`${urls[0]}/readyz`).then((response) => response.text(), String);
+  await expect.poll(whyNot).toContain("run quorate level open");
+  await approve("open");
+  await started;
+  await install(cluster, 1, next);
   const client = await connect(urls, { byzantine: 1 });
   atEnd(() => client.close());
   expect(await client.command("SET", "k", "v")).toBe("OK");

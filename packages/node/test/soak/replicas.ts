@@ -52,6 +52,7 @@ export async function startReplicas(mode: Mode, ledger: object, journal: Journal
   const [, entry = ""] = await quorateCommand();
   const cluster = await startProcessCluster({
     replicas: mode === "crash" ? 3 : 4,
+    digestsCounts: true,
     encryptionFile,
     entry,
     etcd: true,

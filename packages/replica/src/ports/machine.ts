@@ -20,7 +20,7 @@ export interface MachineOptions {
   readonly room: () => number;
   readonly logger: Logger;
   readonly clock: Clock;
-  readonly observer: Pick<ReplicaObserver, "committed">;
+  readonly observer: Pick<ReplicaObserver, "committed" | "costRaised" | "counterExceeded">;
   /** A file with the commit or the unit of work that is applied, while the log is read. It outlives a process that ends meanwhile. */
   readonly marker: string;
   /** Called after each commit, and after a restore. */
@@ -47,6 +47,23 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
   const markWork = (name: string, kind: string): void => marker.write(`${name} ${kind}`);
   machine.observer.defect = (work, kind, cause) =>
     logger.error({ work, kind, cause }, "a unit of work threw an exception, and was undone");
+  machine.observer.counterExceeded = (counter, isStopped) => {
+    observer.counterExceeded(counter);
+    if (isStopped) return;
+    const { kind, name: work } = machine.lastWork;
+    logger.warn(
+      { work, kind, counter },
+      "a unit of work exceeds a limit that does not apply during an upgrade; raise the level soon",
+    );
+  };
+  const underpriced = new Set<string>();
+  machine.observer.costRaised = (declared, counted) => {
+    observer.costRaised();
+    const { kind, name: work } = machine.lastWork;
+    if (underpriced.has(kind)) return;
+    underpriced.add(kind);
+    logger.info({ work, kind, declared, counted }, "a unit of work pays for more steps than its module has declared");
+  };
   let isStarting = true;
   let fileBytes = Number.POSITIVE_INFINITY;
   let level = machine.level;

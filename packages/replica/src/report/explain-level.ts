@@ -6,7 +6,8 @@ export function findInLevel({ status }: ExplainInput): readonly Finding[] {
   const { current, members, possible } = status.level;
   const highest = Math.max(...members.map(({ level }) => level));
   if (highest <= current) return [];
-  const rule = "the level never rises by itself; until it has risen, a member can return to its earlier version";
+  const rule =
+    "the level never rises by itself; until it has risen, a member can return to its earlier version, and only the declared steps limit a command";
   if (possible > current)
     return [
       {

@@ -117,7 +117,12 @@ function isSpare({ instance, place }: StatusOptions, replica: number | undefined
 }
 
 function levelReport({ genesis, instance, place: { epoch } }: StatusOptions): StatusReport["level"] {
-  const record = instance?.machine.levels ?? { level: genesis.level, reports: new Map() };
+  const record = instance?.machine.levels ?? {
+    level: genesis.level,
+    opened: 0,
+    counterDecidedAt: 0,
+    reports: new Map(),
+  };
   const reportOf = ({ name, number }: EpochMember) => ({ name, level: supportOf(record, number) });
   return {
     current: record.level,

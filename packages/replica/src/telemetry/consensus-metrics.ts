@@ -44,6 +44,19 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
   const reads = byOutcome("reads_total", "Linearizable reads of this replica's clients, by outcome.");
   const reading = histogram("read_seconds", "Time from a read's arrival to its reply.", LATENCY_BUCKETS);
   const long = counter("long_commands_total", "Commands and reads that used more than 100,000 steps.");
+  const exceeded = { ticks: 0, bytes: 0 };
+  counterOf(
+    "counter_exceeded_total",
+    "Commands, reads and background work that have exceeded a limit of the counters: of work (ticks), or of allocation (bytes).",
+    (set) => {
+      for (const [name, count] of Object.entries(exceeded)) set(count, { counter: name });
+    },
+    ["counter"],
+  );
+  const raised = counter(
+    "counter_raised_costs_total",
+    "Commands and background work that have paid for more steps than their module has declared.",
+  );
   const postponed = counter(
     "postponed_commands_total",
     "Times that the replica submitted a command again, because it or an earlier one did not fit into the commit budget.",
@@ -76,6 +89,8 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
       if (kind === "reply") reading.observe(tookMs / 1000);
     },
     ranLong: () => long.inc(),
+    counterExceeded: (name) => void exceeded[name]++,
+    costRaised: () => raised.inc(),
     postponed: () => postponed.inc(),
     stalled(forMs) {
       stalledMs = forMs;

@@ -11,6 +11,10 @@ export interface ReplicaObserver {
   read(kind: Outcome["kind"], tookMs: number): void;
   /** A command or query has become long. */
   ranLong(): void;
+  /** A unit of work or a query has exceeded the limit of a counter. */
+  counterExceeded(counter: "ticks" | "bytes"): void;
+  /** A unit of work has paid for more steps than it has declared. */
+  costRaised(): void;
   /** A command of an own client was postponed. */
   postponed(): void;
   /** Called every second with the time for which commands have waited without any commit. */
@@ -26,6 +30,8 @@ export const NO_OBSERVER: ReplicaObserver = {
   answered() {},
   read() {},
   ranLong() {},
+  counterExceeded() {},
+  costRaised() {},
   postponed() {},
   stalled() {},
   diverged() {},

@@ -47,6 +47,8 @@ export interface MachineWorkloadOptions {
   readonly config?: Partial<MachineConfig>;
   readonly digester?: Digester;
   readonly otherDigester?: Digester;
+  /** The builds of two levels count differently. Otherwise the digests of the replicas also cover their counts. */
+  readonly countsDiffer?: boolean;
   /** Changes each new machine, for canaries. */
   readonly prepare?: (machine: Machine) => void;
 }
@@ -61,6 +63,7 @@ export function machineWorkload(options: MachineWorkloadOptions = {}): Workload 
         ...(config === undefined ? {} : { config }),
         modules: [redisModule, ...modules, ...(modulesOf?.(levelMax) ?? [])],
         levelMax,
+        digestsCounts: options.countsDiffer !== true,
         ...(digester === undefined ? {} : { digester }),
         ...(otherDigester === undefined ? {} : { otherDigester }),
       });

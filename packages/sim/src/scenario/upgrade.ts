@@ -2,7 +2,7 @@
 import { decodeCommand, decodeUtf8, isRejection, LEVEL_MAX, type Level } from "@quorate/core";
 import { supportOf } from "@quorate/machine";
 import { lists, registers } from "../machine/exercises/data.ts";
-import { levels, NEXT_LEVEL, tallyOf } from "../machine/exercises/levels.ts";
+import { levels, limits, NEXT_LEVEL, tallyOf } from "../machine/exercises/levels.ts";
 import { type MachineWorkloadOptions, machineWorkload } from "../machine/machine-workload.ts";
 import { createRng } from "../rng.ts";
 import type { ScenarioRun } from "../run/scenario-run.ts";
@@ -18,7 +18,9 @@ const RAISE_EVERY_MS = 25;
 const REPLAY_EVERY_MS = 50;
 
 export function upgradeWorkload(options: MachineWorkloadOptions = {}): Workload {
-  const exercises = [registers, lists, levels, levels].map((of) => ({ of, weight: 1 }));
+  const exercises = [registers, lists, levels, levels, ...(options.countsDiffer === true ? [limits] : [])].map(
+    (of) => ({ of, weight: 1 }),
+  );
   return machineWorkload({ exercises, modulesOf: (levelMax) => [tallyOf(levelMax)], ...options });
 }
 
@@ -30,6 +32,18 @@ function install(run: ScenarioRun, replica: Replica, levelMax: Level): void {
   if (!replica.isUp) return;
   replica.crash();
   replica.start();
+}
+
+/** The operator upgrades one replica at a time: another one must first have left the counts of the old build behind. */
+function installInTurn(run: ScenarioRun, replica: Replica, levelMax: Level): void {
+  const isWaiting = (other: Replica): boolean =>
+    other !== replica &&
+    other.levelMax === NEXT_LEVEL &&
+    !run.nemesis.isGone(other.self) &&
+    (!other.isUp || other.machine.lacksCounts);
+  const isTurn = (): boolean => !run.world.replicas.some(isWaiting);
+  if (levelMax === LEVEL_MAX || isTurn()) install(run, replica, levelMax);
+  else when(run, isTurn, () => run.open && install(run, replica, levelMax));
 }
 
 const isRaised = ({ replicas }: ScenarioRun): boolean => replicas.some(({ machine }) => machine.level === NEXT_LEVEL);
@@ -98,11 +112,11 @@ export function randomUpgradeScenario(seed: number | string, options: RandomOpti
     ...cluster,
     name: "upgrade",
     about: "everything is drawn from the seed, and the replicas change between two builds",
-    uses: upgradeWorkload(),
+    uses: upgradeWorkload({ countsDiffer: rng.chance(0.7) }),
     script(run) {
       for (const [member, times] of installs.entries())
         for (const [step, at] of times.entries())
-          run.after(at, () => install(run, run.world.replicas[member]!, step % 2 === 0 ? NEXT_LEVEL : LEVEL_MAX));
+          run.after(at, () => installInTurn(run, run.world.replicas[member]!, step % 2 === 0 ? NEXT_LEVEL : LEVEL_MAX));
       keepRaising(run);
       keepReplaying(run);
     },
@@ -157,6 +171,43 @@ const rollbackDuringRaise = defineScenario({
   ],
 });
 
+const otherCounts = defineScenario({
+  name: "upgrade-with-other-counts",
+  about: "the counters of the old build stop commands while a member is down for its upgrade, and after its rollback",
+  uses: upgradeWorkload({ countsDiffer: true }),
+  script(run) {
+    const [a, b, c] = run.replicas as readonly [Replica, Replica, Replica];
+    const installLater = (replica: Replica, levelMax: Level): void => {
+      replica.crash();
+      install(run, replica, levelMax);
+      run.after(300, () => replica.start());
+    };
+    const steps = [
+      [a, NEXT_LEVEL],
+      [a, LEVEL_MAX],
+      [b, NEXT_LEVEL],
+      [c, NEXT_LEVEL],
+      [a, NEXT_LEVEL],
+    ] as const;
+    const take = (step: number): void => {
+      const [replica, levelMax] = steps[step]!;
+      installLater(replica, levelMax);
+      const isReady = (): boolean =>
+        replica.isUp &&
+        replica.runtime!.availability === "ready" &&
+        replica.machine.levelToReport(replica.self) === undefined;
+      when(run, isReady, () => (step + 1 < steps.length ? take(step + 1) : keepRaising(run)));
+    };
+    run.after(100, () => take(0));
+  },
+  chaosMs: [9_000, 9_000],
+  check: (run) => [
+    ...expectTrueReports(run),
+    ...expectRaise(run),
+    ...expectThat(run.recorder.restores > 0, "no-progress", "no member has needed a snapshot"),
+  ],
+});
+
 const observersUpgrade = defineScenario({
   name: "observers-upgrade",
   about:
@@ -177,4 +228,4 @@ const observersUpgrade = defineScenario({
   check: expectTrueReports,
 });
 
-export const UPGRADES: readonly Scenario[] = [rollingUpgrade, rollbackDuringRaise, observersUpgrade];
+export const UPGRADES: readonly Scenario[] = [rollingUpgrade, rollbackDuringRaise, otherCounts, observersUpgrade];

@@ -2,8 +2,8 @@
 //
 // A transaction stores each value that it replaces, under the key and its own place. So the value before a place is in the first
 // such record from that place on. If there is none, the value has not changed since.
-import type { Account, Address, Changes, Code, Hex, WorldState } from "@quorate/evm";
-import { type ByteString, byteString, sized, Unpacker } from "@quorate/machine";
+import { type Account, type Address, type Changes, Code, type Hex, type WorldState } from "@quorate/evm";
+import { type ByteString, byteString, bytesOf, cached, sized, Unpacker } from "@quorate/machine";
 import { readBlock, readHead } from "./blocks.ts";
 import { hexOf, numberOf, packHex, packNumber } from "./encoding.ts";
 import { errors } from "./errors.ts";
@@ -19,6 +19,9 @@ import {
   recentHashKey,
   slotKey,
 } from "./ledger.ts";
+
+/** Analysed code takes about 16 times its size. A command reads the record and pays the same steps, whether or not the code is here. */
+const codeOf = cached((record) => new Code(bytesOf(record)), { entries: 32_768, keyBytes: 2 * 1024 * 1024 });
 
 /** Of the record of an old value, besides the key of the value and the value. */
 const OLD_VALUE_BYTES = 40;
@@ -54,7 +57,7 @@ export class Accounts implements WorldState {
   }
 
   code(hash: Hex): Code {
-    return this.#ledger.definition.codes.get(hash, this.#ledger.get(codeKey(hash)));
+    return codeOf(this.#ledger.get(codeKey(hash)));
   }
 
   slot(address: Address, key: bigint): bigint {

@@ -12,7 +12,6 @@ import {
 } from "@quorate/machine";
 import { Accounts } from "./accounts.ts";
 import { readHead } from "./blocks.ts";
-import { CodeCache } from "./code-cache.ts";
 import { MODULE, moduleWith, type Verb } from "./commands.ts";
 import { dropFollows, follow, hasFollows, listFollows, unfollow } from "./follows.ts";
 import { initialRecords } from "./genesis.ts";
@@ -73,7 +72,6 @@ export function createLedgerModule(
     initialKeys: [...initial.keys()].sort(),
     recover,
     stakesOf: rule,
-    codes: new CodeCache(),
   };
   const open = (context: CommandContext): Ledger => new Ledger(context, context.records(MODULE), definition);
   const { stake } = settings;

@@ -1,7 +1,6 @@
 // What the parts of the ledger share, and the keys of its records.
 import type { Address, RecoverKey } from "@quorate/evm";
 import { type ByteString, type CommandContext, type HostRecords, sized, u48 } from "@quorate/machine";
-import type { CodeCache } from "./code-cache.ts";
 import { hexOf, packHex, packNumber } from "./encoding.ts";
 import type { LedgerSettings } from "./settings.ts";
 import type { StakeRule } from "./stake/selection.ts";
@@ -17,7 +16,6 @@ export interface Definition {
   readonly initialKeys: readonly ByteString[];
   readonly recover: RecoverKey;
   readonly stakesOf: StakeRule;
-  readonly codes: CodeCache;
 }
 
 /** The ledger during one command or hook. */

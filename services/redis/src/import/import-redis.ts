@@ -66,7 +66,7 @@ export async function importRedis(options: ImportOptions, counts: ImportCounts):
 async function findLimits(target: RespClient): Promise<MachineConfig> {
   const reply = await target.send(["CONFIG", "GET", "proto-max-bulk-len"]);
   if (reply instanceof RespError) return DEFAULT_CONFIG;
-  return configOf({ valueBytesMax: Number((reply as readonly RespReply[])[1]) });
+  return configOf({ ...DEFAULT_CONFIG, valueBytesMax: Number((reply as readonly RespReply[])[1]) });
 }
 
 /** The databases of the source that have keys. Reports those that the cluster does not have. */

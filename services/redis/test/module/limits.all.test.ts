@@ -1,9 +1,10 @@
 // No legal command can stop a replica: the machine limits the work of each commit.
+
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { POSTPONED, type Reply } from "@quorate/machine";
-import { SEED, scaled } from "@quorate/test-kit";
+import { LOADER, SEED, scaled } from "@quorate/test-kit";
 import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "./compare/chance.ts";
@@ -134,7 +135,7 @@ describe("the limits of a commit", () => {
 
   it("hold for the worst arguments of every command in a process with a heap of 512 MB", async () => {
     const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
-    const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
+    const loader = ["--conditions=@quorate/source", "--import", LOADER];
     const [commits, members] = scaled({ small: [50, 20_000], all: [50, 20_000], long: [20_000, 60_000] } as const);
     const run = promisify(execFile)(process.execPath, [
       "--max-old-space-size=512",

@@ -7,6 +7,7 @@ import { type MemberNumber, toHex } from "@quorate/core";
 import { SYSTEM, userNameOf } from "../../access/principals.ts";
 import type { Records } from "../../accounts/records.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
+import { cached } from "../../base/cached.ts";
 import type { Arguments } from "../../base/command.ts";
 import { keyOfName } from "../../base/database-names.ts";
 import { VERBATIM } from "../../base/error-words.ts";
@@ -29,13 +30,6 @@ interface Cause {
   readonly panel?: string;
 }
 
-interface CompiledRules {
-  readonly record: ByteString;
-  readonly test: KeyTest;
-  /** Counts no steps: a command that has failed may have none left. */
-  readonly freeTest: KeyTest;
-}
-
 const CLUSTER: Cause = { user: userNameOf(SYSTEM), member: "", via: "cluster" };
 /** The window of time, and the number of refusals in it by member, and by member and user. */
 const REFUSALS_KEY = "q";
@@ -49,11 +43,12 @@ const OTHER_EVENTS = /^(?:timer|vote_)/;
 const EXPIRIES: ReadonlySet<string> = new Set(["expired", "hexpired"]);
 const FLUSHES: ReadonlySet<string> = new Set(["flushall", "flushdb"]);
 
+/** By the record of the rules. */
+const testOf = cached((record) => compileRules(unpackRules(record)), { entries: 16, keyBytes: 1024 * 1024 });
+
 export class Audit implements Watcher {
   readonly #context: KernelContext;
   readonly #records: Records;
-  /** Valid while its record is the current one. */
-  #compiled: CompiledRules | undefined;
   /** After the last commit. */
   #roster: Roster;
   #refusals: object[] = [];
@@ -94,7 +89,8 @@ export class Audit implements Watcher {
     const isDenied = DENIAL.test(reply.id ?? "");
     if (command === undefined || !(isDenied || isAdministration(command))) return;
     if (isOfReplicas(command) && this.#context.user === SYSTEM) return;
-    const test = this.#compile()?.freeTest;
+    // The test counts no steps, because a command that has failed may have none left.
+    const test = this.#test;
     const attempt = isDenied
       ? attemptIn(this.#context.commands, words, test && ((key) => test(database, key)))
       : attemptOf(command, words);
@@ -120,7 +116,7 @@ export class Audit implements Watcher {
 
   endCommit(): void {
     const context = this.#context;
-    if (context.log.observer !== undefined && this.#compile() === undefined) context.log.observer = undefined;
+    if (context.log.observer !== undefined && this.#test === undefined) context.log.observer = undefined;
     if (this.#counts !== undefined) this.#writeRefusals(this.#counts);
     const { roster } = context.members;
     if (roster === this.#roster) return;
@@ -134,13 +130,9 @@ export class Audit implements Watcher {
   }
 
   /** Undefined without rules. */
-  #compile(): CompiledRules | undefined {
-    const { budget } = this.#context;
+  get #test(): KeyTest | undefined {
     const record = this.#records.peek(RULES_KEY);
-    if (record === undefined) return undefined;
-    if (this.#compiled?.record !== record)
-      this.#compiled = { record, test: compileRules(this.rules, budget), freeTest: compileRules(this.rules) };
-    return this.#compiled;
+    return record === undefined ? undefined : testOf(record);
   }
 
   /** Without rules, the observer has no effect. So no undo has to remove it. */
@@ -149,11 +141,11 @@ export class Audit implements Watcher {
   }
 
   #recordChange(event: string, name: ByteString, database: number): void {
-    const test = this.#compile()?.test;
+    const test = this.#test;
     if (test === undefined || OTHER_EVENTS.test(event)) return;
     const { budget } = this.#context;
     const key = FLUSHES.has(event) || event === "swapdb" ? undefined : keyOfName(name);
-    if (event !== "swapdb" && !test(database, key)) return;
+    if (event !== "swapdb" && !test(database, key, budget)) return;
     const cause = budget.isInCommand && !EXPIRIES.has(event) ? this.#cause : CLUSTER;
     append(this.#context, "keys", this.#fields(cause, database, event, key === undefined ? [] : [key], "ok"));
   }

@@ -28,16 +28,18 @@ export function unpackRules(record: ByteString = ""): readonly AuditRule[] {
   return rules;
 }
 
+type Steps = Pick<Budget, "step">;
+
 /** Whether a rule covers the key. Without a key: whether a rule covers any key of the database. */
-export type KeyTest = (database: number, key?: ByteString) => boolean;
+export type KeyTest = (database: number, key?: ByteString, steps?: Steps) => boolean;
 
 /** Only the tests count steps, because each replica compiles the rules at another time. */
-export function compileRules(rules: readonly AuditRule[], budget?: Pick<Budget, "step">): KeyTest {
-  const counter = { step: (): void => undefined };
-  const tests = rules.map(({ database, pattern }) => ({ only: database, matches: globOf(pattern, counter) }));
-  counter.step = () => budget?.step();
-  return (database, key) => {
-    budget?.step(tests.length);
-    return tests.some(({ matches, only = database }) => only === database && (key === undefined || matches(key)));
+export function compileRules(rules: readonly AuditRule[]): KeyTest {
+  const tests = rules.map(({ database, pattern }) => ({ only: database, matches: globOf(pattern) }));
+  return (database, key, steps) => {
+    steps?.step(tests.length);
+    return tests.some(
+      ({ matches, only = database }) => only === database && (key === undefined || matches(key, steps)),
+    );
   };
 }

@@ -18,7 +18,7 @@ const WORDS = {
   levelEpochEnds: "ERR the members change in this commit; raise the level with a later command",
   levelLearner: "ERR '{0}' is joining, and cannot report its level yet; wait for it, or end it with MEMBER.CANCEL",
   levelNeedsVote:
-    "NOPERM in Byzantine mode, only a vote of the operators can raise the level; attach the command to a vote of the panel '{0}'",
+    "NOPERM in Byzantine mode, only a vote of the operators can open an upgrade or raise the level; attach the command to a vote of the panel '{0}'",
   levelSignature: "NOPERM only a member or an observer can report its level, with a new signature of its own",
 } as const;
 
@@ -41,6 +41,15 @@ function raise(context: KernelContext, [word]: Arguments): Reply {
   const learner = members.roster.learners.find(({ spareAfterMs }) => spareAfterMs === 0);
   if (learner !== undefined) throw errors.levelLearner(learner.name);
   levels.raise(level, members.roster.epoch);
+  return OK;
+}
+
+function open(context: KernelContext, [word]: Arguments): Reply {
+  const { isByzantine, levels } = context;
+  if (isByzantine && !context.access.isApprovedBy(OPERATORS_PANEL)) throw errors.levelNeedsVote(OPERATORS_PANEL);
+  const [level, present] = [rangedInteger(word!, 1, LEVEL_LIMIT), levels.record.level];
+  if (level < present) throw errors.levelLower(present);
+  levels.open(level);
   return OK;
 }
 
@@ -105,6 +114,17 @@ export const levelCommands: BuiltInFamily = {
         },
       ],
       run: get,
+    },
+    {
+      name: "LEVEL.OPEN",
+      arity: 2,
+      flags: FLAGS,
+      keys: NO_KEYS,
+      summary:
+        "Opens an upgrade to a feature level: until the raise, the counters of the build stop no command, because two versions count differently. The present level closes the upgrade. In crash mode, the report of the first upgraded member has the same effect.",
+      syntax: "LEVEL.OPEN level",
+      examples: [{ run: "LEVEL.OPEN 1", reply: "OK" }],
+      run: open,
     },
     {
       name: "LEVEL.RAISE",

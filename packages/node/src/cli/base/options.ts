@@ -29,6 +29,10 @@ const [VALUE_MIB_MIN, VALUE_MIB_MAX] = [DEFAULT_LIMITS.valueBytesMax / 2 ** 20, 
 export const VALUE_MIB_HELP: string = `size of the largest value, up to ${VALUE_MIB_MAX}; the limits of commands grow with it (default: ${VALUE_MIB_MIN})`;
 export const valueMib: (value: string) => number = wholeNumber(VALUE_MIB_MIN, VALUE_MIB_MAX);
 
+export const HEAP_MIB_HELP =
+  "heap of the smallest replica, from 512; it limits the memory of a command (default: what fits this machine)";
+export const heapMib: (value: string) => number = wholeNumber(1, 1_048_576);
+
 /** Values between commas. */
 export function list<Item>(parse: (value: string) => Item): (value: string) => readonly Item[] {
   return (value) => value.split(",").map((item) => parse(item.trim()));

@@ -196,6 +196,7 @@ export function openReplica({
     encryptionKeys: files.encryptionKeys,
     rebuild,
     skip,
+    allowsSmallHeap: config.allowsSmallHeap,
     snapshotBytesPerSecond: config.snapshotBytesPerSecond,
     byzantineMin: config.byzantineMin,
     listen: peers.listen,

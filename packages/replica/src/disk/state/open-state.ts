@@ -91,7 +91,18 @@ export async function openState(
       await fillState(store, digesters.digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
     const config = configOf(genesis.limits);
-    const machine = createMachine({ store, config, cluster, ...digesters, modules, cacheBytes, skip: options.skip });
+    // Tests set this variable on all replicas of a cluster.
+    const digestsCounts = process.env["TEST_DIGESTS_COUNTS"] === "1";
+    const machine = createMachine({
+      store,
+      config,
+      cluster,
+      ...digesters,
+      modules,
+      cacheBytes,
+      skip: options.skip,
+      digestsCounts,
+    });
     options.onStep("state");
     const isRebooted = data.start.kind === "restart" && !data.start.isSameBoot;
     if (isSuspect || isRebooted || store.usedBytes <= SMALL_STATE_BYTES) {

@@ -1,10 +1,16 @@
 // A module in two builds. At the next feature level, `tally.add` has another reply and another record, and `tally.get` exists.
+// The builds also count differently: `tally.fill` allocates more in the next build, or less.
+
 import { LEVEL_MAX, type Level } from "@quorate/core";
-import { defineModule, type Json, type Module, type ModuleState } from "@quorate/machine";
+import { allocate } from "@quorate/counters";
+import { DEFAULT_CONFIG, defineModule, type Json, type Module, type ModuleState } from "@quorate/machine";
 import type { Exercise, ExerciseContext } from "../exercise.ts";
 import { replyValue } from "../words.ts";
 
 export const NEXT_LEVEL: Level = LEVEL_MAX + 1;
+
+/** More than the rest of `tally.fill` allocates. */
+const MARGIN_BYTES = 100_000;
 
 /** Reads both records. */
 function countIn(state: ModuleState): number {
@@ -19,13 +25,33 @@ export function tallyOf(levelMax: Level, since: Level = NEXT_LEVEL): Module {
     state.set("count", isNew ? [count] : count);
     return isNew ? `count ${count}` : count;
   };
-  if (levelMax < NEXT_LEVEL) return defineModule({ name: "tally", commands: { add: (state) => add(state, false) } });
+  const fill = (state: ModuleState, [bytes, extra]: readonly string[]): Json => {
+    allocate(Number(bytes) + (levelMax < NEXT_LEVEL ? 0 : Number(extra)));
+    state.set("filled", state.get<number>("filled") === 1 ? 0 : 1);
+    return "filled";
+  };
+  if (levelMax < NEXT_LEVEL)
+    return defineModule({ name: "tally", commands: { add: (state) => add(state, false), fill } });
   const { families, name } = defineModule({
     name: "tally",
-    commands: { add: (state, _, { level }) => add(state, level >= since), get: countIn },
+    commands: { add: (state, _, { level }) => add(state, level >= since), get: countIn, fill },
   });
-  const [changed, added] = families[0]!.commands;
-  return { name, families: [{ ...families[0]!, commands: [changed!, { ...added!, since }] }] };
+  const [changed, added, same] = families[0]!.commands;
+  return { name, families: [{ ...families[0]!, commands: [changed!, { ...added!, since }, same!] }] };
+}
+
+/** Sends commands that only one of the two builds would stop, or both, or neither. */
+export function limits(context: ExerciseContext): Exercise {
+  const counts = { "stopped by a counter": 0, "not stopped": 0 };
+  return {
+    counts,
+    *run(client) {
+      const bytes = DEFAULT_CONFIG.allocatedBytesPerCommand + client.rng.pick([-MARGIN_BYTES, MARGIN_BYTES]);
+      const extra = client.rng.pick([-2 * MARGIN_BYTES, 0, 2 * MARGIN_BYTES]);
+      const result = yield* client.command(["tally.fill", bytes, extra, context.unique()], { expects: ["ERR"] });
+      if (result.kind === "reply") counts[result.reply.kind === "error" ? "stopped by a counter" : "not stopped"] += 1;
+    },
+  };
 }
 
 /** The count never falls, and no client gets an old reply after another client has got a new one. */

@@ -58,7 +58,16 @@ export function supplySnapshots(run: ScenarioRun, supply: Supply): () => void {
     const clocks = { wall: replicas[FAULTY]!.clock.wall, count: 0, majority: { wall: 0, count: 0 } };
     const times = { ...clocks, sentAt: run.now, echo: 1, heldMs: 0 };
     const rounds = committee.members.map((_, author) => (author === victim ? 0 : round));
-    send(encodeMessage({ kind: HEADS, rounds, ...times, digestIndex: 0, digest: "" }));
+    send(
+      encodeMessage({
+        kind: HEADS,
+        rounds,
+        ...times,
+        counters: { appliedIndex: 0, counterDecidedAt: 0, lacksCounts: false },
+        digestIndex: 0,
+        digest: "",
+      }),
+    );
     run.after(REPORT_EVERY_MS, report);
   };
   network.tamper = (bytes, from, to) => {

@@ -215,8 +215,6 @@ interface Found extends ScoredMember {
 }
 
 const POSITION_STEPS = 4;
-/** Memory of a found member, with its part of the longest reply. */
-const FOUND_BYTES = 512;
 
 /** The members inside a shape. Stops after `limit` members; 0: no limit. */
 function membersInside({ meter }: CommandContext, set: SortedSet, shape: Shape, limit: number): Found[] {
@@ -230,7 +228,6 @@ function membersInside({ meter }: CommandContext, set: SortedSet, shape: Shape, 
       const position = positionOf(score);
       const distance = distanceInside(shape, position);
       if (distance === undefined) continue;
-      meter.build(FOUND_BYTES);
       found.push({ member, score, position, distance });
       if (limit > 0 && found.length >= limit) return found;
     }

@@ -243,7 +243,7 @@ function runScriptCommand(context: CommandContext, [subcommand, ...args]: Argume
       prepare(context, args[0]!, false);
       if (args[0]!.startsWith("#!")) flagsOf(args[0]!);
       try {
-        compileScript(args[0]!, "user_script");
+        compileScript(args[0]!);
       } catch (error) {
         if (!(error instanceof LuaSyntaxError)) throw error;
         throw errors.scriptSyntax(error.message);

@@ -1,8 +1,10 @@
 // A feed records the changes under a prefix in a stream. It is a change capture of the kernel; this file has its state.
+
 import type { Millis } from "@quorate/core";
 import {
   type ByteString,
   type CommandContext,
+  cached,
   type DerivedIndex,
   type KeyAccess,
   type Owner,
@@ -60,13 +62,7 @@ export interface Feed {
   readonly replacesStream: boolean;
 }
 
-const unpacked = new WeakMap<DerivedIndex, Feed>();
-
-export function feedOf(capture: DerivedIndex): Feed {
-  let feed = unpacked.get(capture);
-  if (feed === undefined) unpacked.set(capture, (feed = unpack(capture.state!)));
-  return feed;
-}
+export const feedOf: (capture: DerivedIndex) => Feed = cached((capture: DerivedIndex) => unpack(capture.state!));
 
 /** Each change of its state makes a new object. */
 export const currentCapture = ({ derivedIndexes }: CommandContext, { id }: DerivedIndex): DerivedIndex =>
@@ -129,17 +125,17 @@ export function mayOwn(
   return permissions?.denialOf(command, [command.name, capture.prefixes[0]!, streamOf(capture)]) === undefined;
 }
 
-/** The permissions that were last found sufficient. A changed user has another object. */
-const permitted = new WeakMap<Feed, object>();
+/** A changed user has another object for its permissions, and a changed feed has another capture. */
+const ownerTestOf = cached((permissions: Pick<Permissions, "denialOf">) =>
+  cached((capture: DerivedIndex, context: CommandContext) =>
+    mayOwn(context, permissions, capture, unpack(capture.state!).refuses),
+  ),
+);
 
 /** Uses no steps, so its cache has no effect on the state. */
 export function isPermitted(context: CommandContext, capture: DerivedIndex): boolean {
-  const feed = feedOf(capture);
-  const permissions = context.access.permissionsOf(feed.owner);
-  if (permissions === undefined || permitted.get(feed) === permissions) return true;
-  if (!mayOwn(context, permissions, capture, feed.refuses)) return false;
-  permitted.set(feed, permissions);
-  return true;
+  const permissions = context.access.permissionsOf(feedOf(capture).owner);
+  return permissions === undefined || ownerTestOf(permissions)(capture, context);
 }
 
 export function packFeed(feed: Feed): ByteString {

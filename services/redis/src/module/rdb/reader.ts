@@ -1,7 +1,7 @@
 // Reads the encodings of Redis's dumps. A dump comes from a client, so every length is checked.
 //
 // A compressed dump can stand for millions of elements. Readers count a step for each element before they build it.
-import { type ByteString, byteString, type CommandContext, VALUE_BYTES } from "@quorate/machine";
+import { type ByteString, byteString, type CommandContext } from "@quorate/machine";
 import { errors } from "../errors.ts";
 
 /** Reads bytes in order. Numbers are little-endian unless stated. */
@@ -71,7 +71,6 @@ export class DumpReader extends ByteReader {
   /** Counts elements that the caller is about to read. */
   count(elements = 1): void {
     this.#context.meter.step(elements);
-    this.#context.meter.build(VALUE_BYTES * elements);
   }
 
   /** A length. Up to 2^53 it is exact. */
@@ -106,7 +105,6 @@ export class DumpReader extends ByteReader {
     const size = this.length();
     if (size > Math.min(valueBytesMax, EXPANSION_MAX * compressed)) throw errors.badFormat();
     this.#context.meter.chargeScan(size);
-    this.#context.meter.build(size);
     return decompress(this.take(compressed), size);
   }
 

@@ -19,8 +19,7 @@ const SAME_FIELDS = 2;
 const dumpId = (id: StreamId): ByteString => dumpU64(id.slice(0, 8)) + dumpU64(id.slice(8));
 const readId = (reader: DumpReader): StreamId => reader.u64() + reader.u64();
 
-export function writeStreamDump({ meter, config }: CommandContext, stream: Stream): ByteString {
-  const { builtBytes } = meter;
+export function writeStreamDump({ config }: CommandContext, stream: Stream): ByteString {
   const nodes: ByteString[] = [];
   let bytes = 0;
   let node: Entry[] = [];
@@ -30,7 +29,6 @@ export function writeStreamDump({ meter, config }: CommandContext, stream: Strea
     bytes += nodes.at(-1)!.length;
     if (bytes > config.replyBytesMax) throw wouldExceed(config.replyBytesMax);
     node = [];
-    meter.builtBytes = builtBytes + bytes;
   };
   for (const entry of stream.range(LOWEST_ID, HIGHEST_ID)) if (node.push(entry) === ENTRIES_PER_NODE) close();
   close();
@@ -90,7 +88,6 @@ type Form = 1 | 2 | 3;
 export function readStreamDump({ meter, keys }: CommandContext, reader: DumpReader, form: Form): Collection {
   const collection = keys.newCollection("stream");
   const stream = new Stream(collection, meter);
-  const { builtBytes } = meter;
   for (let left = reader.length(); left > 0; left--) {
     const first = reader.string();
     if (first.length !== ID_BYTES) throw errors.badFormat();
@@ -98,7 +95,6 @@ export function readStreamDump({ meter, keys }: CommandContext, reader: DumpRead
       if (id <= stream.lastId) throw errors.badFormat();
       stream.append(id, words!);
     }
-    meter.builtBytes = builtBytes;
   }
   if (reader.length() !== stream.length) throw errors.badFormat();
   stream.lastId = readId(reader);

@@ -22,7 +22,7 @@ import {
   COMPILED_BYTES_MAX,
   COMPILED_MAX,
   type CommandContext,
-  copyOf,
+  cached,
   type ErrorReply,
   OverBudget,
   type Reply,
@@ -52,29 +52,46 @@ export const SCRIPT_FLAGS: readonly string[] = [
   "allow-cross-slot-keys",
 ];
 
-const engine = new LuaEngine();
-/** By source. */
-const compiled = new ByteMap<{ readonly script: Script; sha?: string }>();
-let compiledBytes = 0;
-let running: RunningScript | undefined;
-/** Steps that the running script had when it got its share of the budget. */
-let granted = 0;
-const redis = createRedisLibrary(
-  engine.runtime,
-  () => running!,
-  (run) => {
-    const { context } = running!;
-    const { meter } = context;
-    const { builtBytes } = meter;
-    meter.step(CALL_STEPS);
-    charge(context);
+/** The interpreter of all scripts. Each script sets the fields when it begins, so nothing of one script reaches the next. */
+class Interpreter {
+  readonly engine = new LuaEngine();
+  running: RunningScript | undefined;
+  /** Steps that the running script had when it got its share of the budget. */
+  #granted = 0;
+
+  run<Result>(running: RunningScript, run: () => Result): Result {
+    this.running = running;
     try {
-      // The script's values and the command's records share one heap.
-      meter.build(SCRIPT_MEMORY_BYTES - engine.runtime.memory);
       return run();
     } finally {
-      meter.builtBytes = builtBytes;
-      grant(context);
+      this.running = undefined;
+    }
+  }
+
+  /** A script and the commands that it calls share the steps of one command. */
+  grant({ meter }: CommandContext): void {
+    this.#granted = meter.stepsLeft * STEPS_PER_STEP;
+    this.engine.runtime.grant(this.#granted);
+  }
+
+  get usedSteps(): number {
+    return Math.ceil((this.#granted - this.engine.runtime.steps) / STEPS_PER_STEP);
+  }
+}
+
+const interpreter = new Interpreter();
+const { engine } = interpreter;
+const redis = createRedisLibrary(
+  engine.runtime,
+  () => interpreter.running!,
+  (run) => {
+    const { context } = interpreter.running!;
+    context.meter.step(CALL_STEPS);
+    context.meter.step(interpreter.usedSteps);
+    try {
+      return run();
+    } finally {
+      interpreter.grant(context);
     }
   },
 );
@@ -88,33 +105,27 @@ export interface Call {
   readonly mayExceedMemory: boolean;
 }
 
-/** Compiles the text of a script. Throws a `LuaSyntaxError`. */
-export function compileScript(text: ByteString, chunk: "user_script" | "user_function"): Script {
-  const known = compiled.get(text)?.script;
-  if (known?.chunk === chunk) return known;
-  const source = copyOf(text);
+const COMPILED_LIMITS = { entries: COMPILED_MAX, keyBytes: COMPILED_BYTES_MAX };
+
+function compilerOf(chunk: "user_script" | "user_function"): (source: ByteString) => Script {
   // The first line can name the engine. The line numbers must not change.
-  const script = engine.compile(source.startsWith("#!") ? source.replace(/^[^\n]*/, "") : source, chunk);
-  if (compiled.size >= COMPILED_MAX || compiledBytes > COMPILED_BYTES_MAX) {
-    compiled.clear();
-    compiledBytes = 0;
-  }
-  compiledBytes += source.length;
-  compiled.set(source, { script });
-  return script;
+  const compile = (source: ByteString) =>
+    engine.compile(source.startsWith("#!") ? source.replace(/^[^\n]*/, "") : source, chunk);
+  return cached(compile, COMPILED_LIMITS);
 }
 
+/** These compile the text of a script or of a function library. They throw a `LuaSyntaxError`. */
+export const compileScript: (source: ByteString) => Script = compilerOf("user_script");
+const compileLibrary = compilerOf("user_function");
+
 /** The SHA-1 of a script. Clients send the whole text on each new connection, and some with each call. */
-export function shaOfScript(source: ByteString): string {
-  const known = compiled.get(source);
-  return known === undefined ? sha1(source) : (known.sha ??= sha1(source));
-}
+export const shaOfScript: (source: ByteString) => string = cached(sha1, COMPILED_LIMITS);
 
 export function runScript(context: CommandContext, source: ByteString, call: Call): Reply {
   context.scripts.use(source, shaOfScript);
   let script: Script;
   try {
-    script = compileScript(source, "user_script");
+    script = compileScript(source);
   } catch (error) {
     if (!(error instanceof LuaSyntaxError)) throw error;
     throw errors.scriptSyntax(error.message);
@@ -132,7 +143,7 @@ export interface RegisteredFunction {
 /** Runs a function of a library. */
 export function runFunction(context: CommandContext, library: ByteString, call: Call): Reply {
   context.scripts.use(library, shaOfScript);
-  const script = compileScript(library, "user_function");
+  const script = compileLibrary(library);
   const registration = new Registration();
   const begin = (): LuaValue => {
     script.main();
@@ -157,7 +168,7 @@ export function functionsOf(context: CommandContext, library: ByteString, isNew 
   const { functions, library: redis } = new Registration();
   let script: Script;
   try {
-    script = compileScript(library, "user_function");
+    script = compileLibrary(library);
   } catch (error) {
     if (!(error instanceof LuaSyntaxError)) throw error;
     throw errors.functionSyntax(error.message);
@@ -239,8 +250,8 @@ function checkedName(name: ByteString): ByteString {
 }
 
 function run(context: CommandContext, script: Script, call: Call, globals: Record<string, LuaValue>): Reply {
+  const running: RunningScript = { context, isReadonly: call.isReadonly, protocol: 2 };
   const execute = (): Reply => {
-    running = { context, isReadonly: call.isReadonly, protocol: 2 };
     try {
       const result = engine.run(script, {
         limits: limitsOf(context),
@@ -251,11 +262,9 @@ function run(context: CommandContext, script: Script, call: Call, globals: Recor
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
       return verbatimReply(failureText(error, script.chunk, call.name));
-    } finally {
-      running = undefined;
     }
   };
-  return limited(context, () => context.scripts.run(call.mayExceedMemory, execute));
+  return limited(context, () => context.scripts.run(call.mayExceedMemory, () => interpreter.run(running, execute)));
 }
 
 const limitsOf = ({ meter }: CommandContext): Limits => ({
@@ -264,28 +273,16 @@ const limitsOf = ({ meter }: CommandContext): Limits => ({
   onLong: () => meter.reportLong(),
 });
 
-/** A script and the commands that it calls share the steps of one command. */
-function grant(context: CommandContext): void {
-  granted = context.meter.stepsLeft * STEPS_PER_STEP;
-  engine.runtime.grant(granted);
-}
-
-const usedSteps = (): number => Math.ceil((granted - engine.runtime.steps) / STEPS_PER_STEP);
-
-function charge({ meter }: CommandContext): void {
-  meter.step(usedSteps());
-}
-
 function limited<Result>(context: CommandContext, run: () => Result, refusal?: () => ErrorReply): Result {
   const { meter } = context;
-  granted = meter.stepsLeft * STEPS_PER_STEP;
+  interpreter.grant(context);
   try {
     const result = run();
-    charge(context);
+    meter.step(interpreter.usedSteps);
     return result;
   } catch (error) {
     // The work counts however the script fails. Otherwise a commit could contain any number of such scripts.
-    if (meter.stepsLeft > 0) meter.step(Math.min(meter.stepsLeft, usedSteps()));
+    if (meter.stepsLeft > 0) meter.step(Math.min(meter.stepsLeft, interpreter.usedSteps));
     if (!(error instanceof LimitError)) throw error;
     if (refusal !== undefined) throw new OverBudget(refusal());
     // The meter throws the error that names the step limit.
@@ -297,7 +294,8 @@ function limited<Result>(context: CommandContext, run: () => Result, refusal?: (
 /** The error of Redis: the message, the script, and the line. */
 function failureText(error: LuaError, chunk: string, name: string): ByteString {
   const text = textOf(error.value);
-  const line = new RegExp(`^${chunk}:([0-9]+): `).exec(text)?.[1] ?? engine.runtime.site.line;
+  const line =
+    (text.startsWith(`${chunk}:`) ? /^\w+:([0-9]+): /.exec(text)?.[1] : undefined) ?? engine.runtime.site.line;
   const isCoded = error instanceof LibraryError || error.value instanceof LuaTable;
   return withoutLineBreaks(`${isCoded ? text : `ERR ${text}`} script: ${name}, on @${chunk}:${line}.`);
 }

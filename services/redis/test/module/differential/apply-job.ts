@@ -8,12 +8,13 @@ import type { Job, Step } from "./processes.ts";
 
 const SHOWN_BYTES = 2000;
 
-// A difference in the counted work changes a reply only at a limit, so the lines show the count too.
-let stepsLeft: number[] = [];
+// A difference in the counted work changes a reply only at a limit, so the lines show the counts too.
+let counts: string[] = [];
 const { end } = Budget.prototype;
 Budget.prototype.end = function (this: Budget): void {
-  stepsLeft.push(this.stepsLeft);
+  const { stepsLeft, tally } = this;
   end.call(this);
+  counts.push(`${stepsLeft} steps left, ${tally.ticks} ticks, ${tally.bytes} bytes`);
 };
 
 function show(reply: Reply): string {
@@ -24,11 +25,11 @@ function show(reply: Reply): string {
 
 function apply(driver: Driver, step: Step): string {
   if (step.kind === "digest") return driver.machine.digest;
-  stepsLeft = [];
+  counts = [];
   driver.time += 100;
   driver.user = step.user ?? "";
   const reply = step.kind === "query" ? driver.query(step.words) : driver.connection(step.words);
-  return `${"kind" in reply ? show(reply) : `deadline ${reply.deadline}`} (steps left: ${stepsLeft.join()})`;
+  return `${"kind" in reply ? show(reply) : `deadline ${reply.deadline}`} (${counts.join("; ")})`;
 }
 
 function run({ cacheBytes, config, runs }: Job, modules: readonly Module[]): string[] {

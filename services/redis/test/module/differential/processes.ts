@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import type { MachineConfig } from "@quorate/machine";
 import { build } from "esbuild";
+import { esbuildPlugin as countedModules } from "../../../../../scripts/counted.mjs";
 
 export type Step =
   | { readonly kind: "command" | "query"; readonly words: readonly string[]; readonly user?: string }
@@ -31,7 +32,7 @@ interface Variant extends Pick<Job, "cacheBytes" | "warmsUp"> {
 /** Half of 864 KiB, the default on arm64. The default on x64 is 984 KiB. */
 const HALF_STACK = "--stack-size=432";
 
-/** The smallest heap that a replica may have, no optimized code, and hardly a cache. Each process has another hash seed. */
+/** Half of the smallest heap that a replica may have, no optimized code, and hardly a cache. Each process has another hash seed. */
 export const INTERPRETED: Variant = {
   node: process.execPath,
   flags: ["--jitless", HALF_STACK, "--max-old-space-size=256"],
@@ -72,6 +73,7 @@ export async function applyIn(
       platform: "node",
       target: "node20",
       conditions: ["@quorate/source"],
+      plugins: [countedModules],
       minify: isMinified,
     });
     await writeFile(input, JSON.stringify({ cacheBytes, config, runs, warmsUp } satisfies Job));

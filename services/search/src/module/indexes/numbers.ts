@@ -5,33 +5,34 @@ import { type ByteString, byteString, formatDouble, parseDouble, writeBytes } fr
 export const DIMENSIONS_MAX = 32_768;
 
 /** Holds one payload or vector during a call of this file. */
-let scratch = new Uint8Array(64);
-let view = new DataView(scratch.buffer);
+const SCRATCH = new Uint8Array(8 * DIMENSIONS_MAX);
+const SCRATCH_VIEW = new DataView(SCRATCH.buffer);
 
-function reserve(bytes: number): void {
-  if (bytes <= scratch.length) return;
-  scratch = new Uint8Array(2 * bytes);
-  view = new DataView(scratch.buffer);
-}
+/** The next call overwrites the result. */
+const viewFor = (bytes: number): DataView =>
+  bytes <= SCRATCH.length ? SCRATCH_VIEW : new DataView(new ArrayBuffer(bytes));
 
-function load(bytes: ByteString): void {
-  reserve(bytes.length);
-  writeBytes(bytes, scratch);
+const bytesIn = (view: DataView): Uint8Array => (view === SCRATCH_VIEW ? SCRATCH : new Uint8Array(view.buffer));
+
+function load(bytes: ByteString): DataView {
+  const view = viewFor(bytes.length);
+  writeBytes(bytes, bytesIn(view));
+  return view;
 }
 
 /** `width` is 4 or 8 bytes. */
 export function packNumbers(numbers: readonly number[], width = 8): ByteString {
-  reserve(numbers.length * width);
+  const view = viewFor(numbers.length * width);
   for (const [at, number] of numbers.entries()) {
     if (width === 8) view.setFloat64(8 * at, number, true);
     else view.setFloat32(4 * at, number, true);
   }
-  return byteString(scratch.subarray(0, numbers.length * width));
+  return byteString(bytesIn(view).subarray(0, numbers.length * width));
 }
 
 export function doubleAt(record: ByteString, offset: number): number {
-  for (let at = 0; at < 8; at++) scratch[at] = record.charCodeAt(offset + at);
-  return view.getFloat64(0, true);
+  for (let at = 0; at < 8; at++) SCRATCH[at] = record.charCodeAt(offset + at);
+  return SCRATCH_VIEW.getFloat64(0, true);
 }
 
 /** A number in a hash or a query. Longer texts are no numbers. */
@@ -79,13 +80,15 @@ function halfOf(bits: number): number {
 export const VECTOR_TYPES = ["FLOAT32", "FLOAT64", "FLOAT16", "BFLOAT16", "INT8", "UINT8"] as const;
 export const METRICS = ["L2", "IP", "COSINE"] as const;
 
-const COMPONENTS: Readonly<Record<VectorShape["type"], readonly [bytes: number, read: (offset: number) => number]>> = {
-  FLOAT32: [4, (offset) => view.getFloat32(offset, true)],
-  FLOAT64: [8, (offset) => view.getFloat64(offset, true)],
-  FLOAT16: [2, (offset) => halfOf(view.getUint16(offset, true))],
-  BFLOAT16: [2, (offset) => floatOf(view.getUint16(offset, true))],
-  INT8: [1, (offset) => view.getInt8(offset)],
-  UINT8: [1, (offset) => view.getUint8(offset)],
+const COMPONENTS: Readonly<
+  Record<VectorShape["type"], readonly [bytes: number, read: (view: DataView, offset: number) => number]>
+> = {
+  FLOAT32: [4, (view, offset) => view.getFloat32(offset, true)],
+  FLOAT64: [8, (view, offset) => view.getFloat64(offset, true)],
+  FLOAT16: [2, (view, offset) => halfOf(view.getUint16(offset, true))],
+  BFLOAT16: [2, (view, offset) => floatOf(view.getUint16(offset, true))],
+  INT8: [1, (view, offset) => view.getInt8(offset)],
+  UINT8: [1, (view, offset) => view.getUint8(offset)],
 };
 
 export interface VectorShape {
@@ -98,9 +101,9 @@ export interface VectorShape {
 export function vectorIn(bytes: ByteString, { type, dimensions }: VectorShape): number[] | undefined {
   const [width, read] = COMPONENTS[type];
   if (bytes.length !== width * dimensions) return undefined;
-  load(bytes);
+  const view = load(bytes);
   const vector: number[] = [];
-  for (let offset = 0; offset < bytes.length; offset += width) vector.push(read(offset));
+  for (let offset = 0; offset < bytes.length; offset += width) vector.push(read(view, offset));
   return vector.every(Number.isFinite) ? vector : undefined;
 }
 
@@ -125,7 +128,7 @@ export function distanceFrom(query: readonly number[], shape: VectorShape): (pay
     return sum === 0 ? 1 : Math.max(0, 1 - sum / Math.sqrt(squares * ownSquares));
   };
   return (payload) => {
-    load(payload);
+    const view = load(payload);
     let nearest = Number.POSITIVE_INFINITY;
     for (let start = 0; start < payload.length; start += width * dimensions) {
       const distance = distanceAt(view, start);

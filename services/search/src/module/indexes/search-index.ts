@@ -13,6 +13,7 @@ import {
   ByteMap,
   type ByteString,
   type CommandContext,
+  cached,
   type DerivedIndex,
   type DerivedIndexRecords,
   type Entry,
@@ -58,8 +59,10 @@ const DEFINITION_STEPS_PER_BYTE = 2;
 const CACHED_DEFINITION_BYTES = 128 * 1024;
 
 /** By the record of their definition. A command costs the same steps with and without this cache. */
-const schemas = new ByteMap<Schema>();
-let cachedBytes = 0;
+const schemaOf = cached((record) => parseSchema(new Unpacker(record).list()), {
+  entries: 1000,
+  keyBytes: CACHED_DEFINITION_BYTES,
+});
 
 export class SearchIndex {
   readonly context: CommandContext;
@@ -88,12 +91,7 @@ export class SearchIndex {
     if (this.#schema !== undefined) return this.#schema;
     const record = this.#records.get("d")!;
     this.context.meter.step(DEFINITION_STEPS_PER_BYTE * record.length);
-    this.#schema = schemas.get(record);
-    if (this.#schema !== undefined) return this.#schema;
-    if (cachedBytes + record.length > CACHED_DEFINITION_BYTES) schemas.clear();
-    cachedBytes = record.length + (schemas.size === 0 ? 0 : cachedBytes);
-    schemas.set(record, (this.#schema = parseSchema(new Unpacker(record).list())));
-    return this.#schema;
+    return (this.#schema = schemaOf(record));
   }
 
   get aliases(): Arguments {

@@ -1,0 +1,208 @@
+// The counters stop work that declares no price, and all replicas count the same.
+import { LEVEL_MAX } from "@quorate/core";
+import { importCounted } from "@quorate/instrument";
+import { defineModule, guardModules, MemoryStore, type Module, printReply, uncountedModules } from "@quorate/machine";
+import { atEnd, scaled } from "@quorate/test-kit";
+import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
+import { describe, expect, it } from "vitest";
+import { call, createLocalCluster } from "../../src/index.ts";
+import { allModules, EXAMPLE_GENESIS } from "../../src/services/services.ts";
+import { EXAMPLES, grown, userOf, type Words } from "./examples.ts";
+import { runaway, withHiddenCache } from "./runaway.counted.ts";
+import { World } from "./world.ts";
+
+const ALLOCATED_BYTES = 2 * 1024 * 1024;
+const config = {
+  allocatedBytesPerCommand: ALLOCATED_BYTES,
+  stepsPerCommand: 20_000,
+  stepsPerByzantineCommand: 20_000,
+  stepsPerQuery: 20_000,
+};
+const STEPS = /exceeds the limit of \d+ steps/;
+const BYTES = /allocates more than \d+ bytes/;
+const RUNAWAYS = [
+  ["loop", STEPS],
+  ["recursion", STEPS],
+  ["array", BYTES],
+  ["string", BYTES],
+] as const;
+
+/** Applies each commit to three machines. The last one starts again before each commit, and answers a query during it. */
+class Replicas {
+  readonly #options: DriveOptions;
+  readonly #drivers: Driver[];
+
+  constructor(options: DriveOptions) {
+    this.#options = options;
+    this.#drivers = [0, 1, 2].map(() => new Driver(options));
+  }
+
+  get first(): Driver {
+    return this.#drivers[0]!;
+  }
+
+  /** Returns the reply, or undefined if the digests differ. A minute passes before each commit, so rate limits have recovered. */
+  run(...words: Words): string | undefined {
+    const { store, time } = this.#drivers[2]!;
+    const restarted = (this.#drivers[2] = new Driver({ ...this.#options, store, time }));
+    restarted.paused = () => void restarted.query(["EVAL_RO", "return ('x'):rep(1e7)", "0"]);
+    const [reply] = this.#drivers.map((driver) => {
+      driver.time += 60_000;
+      return printReply(driver.run(...words));
+    });
+    return new Set(this.#drivers.map(({ machine }) => machine.digest)).size === 1 ? reply : undefined;
+  }
+}
+
+describe.for([
+  ["crash mode", clusterOf(3), [runaway]],
+  ["Byzantine mode", clusterOf(4, 1), [runaway]],
+  ["crash mode with the check for determinism", clusterOf(3), guardModules([runaway])],
+] as const)("in %s", ([, cluster, modules]) => {
+  it.for(RUNAWAYS)("a runaway %s fails on all replicas, from a client and from a timer", ([name, error]) => {
+    const replicas = new Replicas({ cluster, config, modules });
+    const stopped: string[] = [];
+    replicas.first.machine.observer.counterExceeded = (counter) => stopped.push(counter);
+    expect(replicas.run(`runaway.${name}`)).toMatch(error);
+    const before = stopped.length;
+    expect(replicas.run("TIMER.SET", "t", "1", `runaway.${name}`)).not.toMatch(/error/);
+    expect(replicas.run("runaway.written")).toBe("(integer) 0");
+    expect(stopped.length).toBe(2 * before);
+    expect(replicas.first.machine.stats.suspended).toBe(0);
+  });
+});
+
+it("a command pays for the work that it has not declared", () => {
+  const driver = new Driver({ config, modules: [runaway] });
+  const costs: number[][] = [];
+  driver.machine.observer.costRaised = (...cost) => costs.push(cost);
+  driver.run("runaway.sum", "10");
+  expect([costs, driver.machine.counterDecidedAt]).toEqual([[], 0]);
+  driver.run("runaway.sum", "100000");
+  expect(costs[0]![1]).toBeGreaterThan(100_000 / 128);
+  expect(driver.machine.counterDecidedAt).toBe(2);
+});
+
+/** The largest number for which the command succeeds. */
+function largest(driver: Driver, wordsOf: (count: number) => Words): number {
+  let [low, high] = [0, ALLOCATED_BYTES];
+  while (high - low > 1) {
+    const middle = (low + high) >> 1;
+    if (driver.run(...wordsOf(middle)).kind === "error") high = middle;
+    else low = middle;
+  }
+  return low;
+}
+
+describe("a script at the limit of bytes", () => {
+  const steps = { allocatedBytesPerCommand: ALLOCATED_BYTES };
+  const wordsOf = (count: number): Words => ["EVAL", "return #('x'):rep(ARGV[1] + 0)", "0", String(count)];
+
+  it("succeeds or fails on all replicas, one byte apart", () => {
+    const limit = largest(new Driver({ config: steps }), wordsOf);
+    const replicas = new Replicas({ config: steps });
+    // The first run also stores the script.
+    replicas.run(...wordsOf(0));
+    const replies = [-1, 0, 1, 0].map((more) => replicas.run(...wordsOf(limit + more)));
+    expect(replies).toEqual([
+      `(integer) ${limit - 1}`,
+      `(integer) ${limit}`,
+      expect.stringMatching(BYTES),
+      `(integer) ${limit}`,
+    ]);
+  });
+
+  it("succeeds on all replicas during an upgrade, but not as a query", () => {
+    const replicas = new Replicas({ config: steps });
+    const words = wordsOf(2 * ALLOCATED_BYTES);
+    expect(replicas.run("LEVEL.OPEN", String(LEVEL_MAX + 1))).toBe("OK");
+    expect(replicas.run(...words)).toBe(`(integer) ${2 * ALLOCATED_BYTES}`);
+    expect(replicas.first.query(words.with(0, "EVAL_RO"))).toMatchObject({ id: "ERR kernel.commandAllocation" });
+    expect(replicas.run("LEVEL.OPEN", String(LEVEL_MAX))).toBe("OK");
+    expect(replicas.run(...words)).toMatch(BYTES);
+  });
+
+  it("gets the memory of its commands back, but not that of their records", () => {
+    const driver = new Driver({ config: steps });
+    driver.run("SET", "long", "x".repeat(300));
+    const loop = (command: string) => ["EVAL", `for i = 1, 30 do redis.call(${command}) end return 1`, "0"];
+    expect(driver.run(...loop("'LCS', 'long', 'long', 'LEN'"))).toMatchObject({ value: 1 });
+    expect(driver.run(...loop("'SETRANGE', i, 1e5, i"))).toMatchObject({ id: "ERR kernel.commandAllocation" });
+  });
+
+  it("fails in its compilation whether or not the replica has compiled it before", () => {
+    const words = ["EVAL", `return #{${"1,".repeat(20_000)}}`, "0"];
+    const run = (allocatedBytesPerCommand: number) =>
+      new Driver({ config: { ...steps, allocatedBytesPerCommand } }).run(...words);
+    expect([ALLOCATED_BYTES, 100 * ALLOCATED_BYTES, ALLOCATED_BYTES].map((bytes) => printReply(run(bytes)))).toEqual([
+      expect.stringMatching(BYTES),
+      "(integer) 20000",
+      expect.stringMatching(BYTES),
+    ]);
+  });
+});
+
+it("one report of a member opens an upgrade only in crash mode", () => {
+  const areOpen = [clusterOf(3), clusterOf(4, 1)].map((cluster) => {
+    const driver = new Driver({ cluster });
+    expect(driver.cli(`LEVEL.SUPPORT ${LEVEL_MAX + 1} ${"01".repeat(64)}`)).toBe("OK");
+    return driver.machine.isUpgrading;
+  });
+  expect(areOpen).toEqual([true, false]);
+  expect(new Driver({ cluster: clusterOf(4, 1) }).cli(`LEVEL.OPEN ${LEVEL_MAX + 1}`)).toContain("only a vote");
+});
+
+describe("the counts", () => {
+  it("are equal after a restart and beside queries, and raise the cost of no example", () => {
+    const [steady, store] = [new World(), new MemoryStore()];
+    const raised: string[] = [];
+    steady.machine.observer.costRaised = () => raised.push(steady.machine.lastWork.kind);
+    let restarted = new World({}, store);
+    const size = scaled({ small: 0, all: 200, long: 200 });
+    for (const example of EXAMPLES) {
+      // These would remove the users or the limits that later examples need.
+      if (example.command.flags.includes("admin") && !/^(AUDIT|FT|FEED|FUNCTION|SCRIPT)/.test(example.command.name))
+        continue;
+      const user = userOf(example);
+      const lines = [...(size === 0 ? example.lines : grown(example.lines, size)), ["FLUSHALL"]];
+      for (const [at, words] of lines.entries()) {
+        if (at === lines.length - 2) {
+          const { time } = restarted;
+          restarted = Object.assign(new World({}, restarted.store), { time });
+          steady.read(user, ...words);
+        }
+        for (const world of [steady, restarted]) world.all(user, [words]);
+      }
+      expect(restarted.machine.digest, example.lines.join("; ")).toBe(steady.machine.digest);
+    }
+    expect(raised).toEqual([]);
+  });
+
+  it("differ if a module hides a cache", () => {
+    expect(new Replicas({ modules: [withHiddenCache()] }).run("hidden.length", "text")).toBeUndefined();
+  });
+});
+
+describe("the module of an application", () => {
+  it("is counted after importCounted, and a real cluster survives its commands", async () => {
+    const loaded = await importCounted<{ runaway: Module }>(new URL("runaway.counted.ts", import.meta.url));
+    expect(uncountedModules([loaded.runaway, ...guardModules([loaded.runaway])])).toEqual([]);
+    const cluster = await createLocalCluster({ replicas: 3, modules: [loaded.runaway] });
+    atEnd(() => cluster.close());
+    await call(cluster.replica(0), "STEPS.SET", 100_000);
+    for (const name of ["loop", "recursion", "read"])
+      await expect(call(cluster.replica(0), `runaway.${name}`)).rejects.toThrow(STEPS);
+    expect(await call(cluster.replica(1), "runaway.written")).toBe(false);
+  });
+
+  it("is named in the log if it is not counted, unlike the built-in modules", async () => {
+    const plain = defineModule({ name: "plain", commands: { one: () => 1 } });
+    expect(uncountedModules([...(await allModules(EXAMPLE_GENESIS)), ...guardModules([plain])])).toEqual(["plain"]);
+    const warnings: unknown[] = [];
+    const ignore = (): void => undefined;
+    const logger = { debug: ignore, info: ignore, error: ignore, warn: (fields: object) => void warnings.push(fields) };
+    const cluster = await createLocalCluster({ replicas: 1, modules: [plain], logger });
+    atEnd(() => cluster.close());
+    expect(warnings).toContainEqual(expect.objectContaining({ module: "plain" }));
+  });
+});

@@ -1,0 +1,120 @@
+// Says which files of the workspace are counted, and compiles them. The bundles, the published packages and the tests all get their
+// counted code from here, so that they have the same counts. Plain JavaScript, because `npm start` runs it without a loader.
+import { createHash } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, join, posix, relative, sep } from "node:path";
+import { fileURLToPath } from "node:url";
+import { threadId } from "node:worker_threads";
+
+const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
+const TOOL = join(ROOT, "packages/instrument");
+const require = createRequire(import.meta.url);
+
+/** The guests: the modules of the services, their interpreters, and the built-in features. Tests name their modules `*.counted.ts`. */
+const COUNTED =
+  /^(services\/\w+\/src\/module\/|packages\/(lua|evm)\/src\/|packages\/machine\/src\/(features\/|authoring\/|counted\.ts))|\.counted\.ts$/;
+/** `code.ts` fills its tables on first use, and `determinism.ts` runs on some replicas only. */
+const NOT_COUNTED = /\.test\.ts$|^packages\/evm\/src\/code\.ts$|\/authoring\/determinism\.ts$/;
+/** These files count each operation of their programs themselves. */
+const INTERPRETERS =
+  /^packages\/(lua\/src\/(runtime|table|value|slots)|evm\/src\/(frame|instructions|interpreter|meter|precompiles\/modexp))\.ts$/;
+/**
+ * Helpers without state, which both the kernel and the guests use. The kernel must not change a count, because its work depends on
+ * its caches. So each of these files is loaded twice: the guests import a counted copy, which has the suffix `?counted`.
+ */
+const SHARED =
+  /^packages\/machine\/src\/(index|base\/(arguments|byte-map|byte-string|command|database-names|glob|layout|pack-reply|packing|print-reply|random|reply|sha1))\.ts$/;
+
+export const COPY = "?counted";
+
+const nameOf = (path) => relative(ROOT, path).replaceAll(sep, "/");
+
+export function isCounted(path, suffix = "") {
+  const name = nameOf(path);
+  return suffix === COPY ? SHARED.test(name) : COUNTED.test(name) && !NOT_COUNTED.test(name);
+}
+
+const hashOf = (...texts) => createHash("sha256").update(texts.join("\0")).digest("hex");
+
+/** Another process may read or write the same file meanwhile. */
+function replaceFile(path, text) {
+  const temporary = `${path}.${process.pid}-${threadId}`;
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(temporary, text);
+  renameSync(temporary, path);
+}
+
+/** Returns the text that `make` returned for this version, and keeps it for other processes. */
+function kept(name, version, make) {
+  const [path, head] = [join(TOOL, ".run", name), `//${version}\n`];
+  try {
+    const text = readFileSync(path, "utf8");
+    if (text.startsWith(head)) return text.slice(head.length);
+  } catch (error) {
+    if (error.code !== "ENOENT") throw error;
+  }
+  const text = make();
+  replaceFile(path, head + text);
+  return text;
+}
+
+let toolVersion;
+let tool;
+
+function versionOfTool() {
+  const sources = readdirSync(join(TOOL, "src")).map((name) => join(TOOL, "src", name));
+  const paths = [...sources.sort(), fileURLToPath(import.meta.url), join(ROOT, "package-lock.json")];
+  return hashOf(ROOT, ...paths.map((path) => readFileSync(path, "utf8")));
+}
+
+/** The instrumenter is TypeScript, so it is bundled first. Its packages stay where they are. */
+function loadTool() {
+  const options = { bundle: true, format: "cjs", platform: "node", packages: "external", write: false };
+  const entryPoints = [join(TOOL, "src/instrument.ts")];
+  kept("tool.cjs", toolVersion, () => require("esbuild").buildSync({ ...options, entryPoints }).outputFiles[0].text);
+  return require(join(TOOL, ".run/tool.cjs"));
+}
+
+export function countedCode(path) {
+  const [name, source] = [nameOf(path), readFileSync(path, "utf8")];
+  const compile = () => {
+    const isShared = (specifier) => SHARED.test(posix.join(posix.dirname(name), specifier));
+    const relativeSpecifierOf = (specifier) => (isShared(specifier) ? specifier + COPY : specifier);
+    tool ??= loadTool();
+    return JSON.stringify(
+      tool.instrument(source, { file: path, isInterpreter: INTERPRETERS.test(name), relativeSpecifierOf }),
+    );
+  };
+  toolVersion ??= versionOfTool();
+  return JSON.parse(kept(`${name}.json`, hashOf(toolVersion, source), compile));
+}
+
+function withInlineMap({ code, map }) {
+  return `${code}\n//# sourceMappingURL=data:application/json;base64,${Buffer.from(map).toString("base64")}\n`;
+}
+
+export const esbuildPlugin = {
+  name: "counted-modules",
+  setup(build) {
+    build.onLoad({ filter: /\.ts$/ }, ({ path, suffix }) =>
+      isCounted(path, suffix) ? { contents: withInlineMap(countedCode(path)), loader: "js" } : undefined,
+    );
+  },
+};
+
+export const vitePlugin = {
+  name: "counted-modules",
+  enforce: "pre",
+  load(id) {
+    const [path, suffix] = id.split(/(?=\?)/);
+    return isCounted(path, suffix) ? countedCode(path) : undefined;
+  },
+};
+
+/** The hook of Node.js for loading a module. See loader.mjs. */
+export function load(url, context, nextLoad) {
+  const path = url.startsWith("file:") ? fileURLToPath(url) : undefined;
+  if (path === undefined || !isCounted(path, new URL(url).search)) return nextLoad(url, context);
+  return { format: "module", source: withInlineMap(countedCode(path)), shortCircuit: true };
+}
