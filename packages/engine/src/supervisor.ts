@@ -9,6 +9,7 @@
 //                         └── the epoch has removed this replica ────► removed
 //
 // An epoch certificate leads from each phase back to `following`, and `stop` leads from each phase to `stopped`.
+// No transition leaves `stopped`.
 //
 // The end of an epoch is no phase, because it is a property of the state. A state is *sealed* if it includes the last commit of
 // the epoch. The runtime then still votes and answers, because other members may need its blocks to reach that commit, but it
@@ -910,6 +911,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     // A former member would get its answers only after it has caught up.
     if (this.role === "learner") this.#handover.abandon();
     this.#proveState();
+    if (!this.#isActive) return;
 
     const hasFirstState = history.index >= until() && !follower.isDiscarded;
     if (this.isTooWeak) this.#becomeRefusing();
@@ -922,30 +924,37 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (this.#phase.kind === "starting" && this.#mayRun()) this.#becomeRunning();
   }
 
+  /**
+   * Enters a phase without a runtime, and returns whether the phase has changed. The owner can call `stop` from a callback in the
+   * middle of an iteration, for example if a listener of a commit cannot read the state.
+   */
+  #enter(kind: "following" | "starting" | "refusing" | "removed"): boolean {
+    if (this.#phase.kind === kind || this.#phase.kind === "stopped") return false;
+    this.#phase = { kind };
+    return true;
+  }
+
   #becomeFollowing(): void {
-    if (this.#phase.kind !== "following") this.#phase = { kind: "following" };
+    this.#enter("following");
   }
 
   /** A learner or an observer passes this phase when its state gets a new proof, and follows again in the next iteration. */
   #becomeStarting(): void {
-    if (this.#phase.kind === "starting") return;
-    this.#phase = { kind: "starting" };
+    if (!this.#enter("starting")) return;
     this.#stopFollowing();
     this.#handover.passed();
   }
 
   /** With the last commit of its epoch, the replica knows that its remaining commands were not applied. */
   #becomeRemoved(hasLastCommit: boolean): void {
-    if (this.#phase.kind === "removed") return;
-    this.#phase = { kind: "removed" };
+    if (!this.#enter("removed")) return;
     this.#stopFollowing();
     if (hasLastCommit) this.#handover.passed();
     else this.#handover.abandon();
   }
 
   #becomeRefusing(): void {
-    if (this.#phase.kind === "refusing") return;
-    this.#phase = { kind: "refusing" };
+    if (!this.#enter("refusing")) return;
     this.#stopFollowing();
     this.#handover.abandon();
     this.#handover.refuse();

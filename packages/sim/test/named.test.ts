@@ -19,6 +19,7 @@ const SAMPLE = [
   "padded-signatures",
   "not-after",
   "timer-in-partition",
+  "stop-inside-commit",
   // The rules of docs/safety.md for epochs and for transfer.
   "first-signer-crashes",
   "sealed-member-answers",

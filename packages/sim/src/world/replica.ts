@@ -149,6 +149,8 @@ export class Replica implements Endpoint {
   tuning: Tuning;
   /** Additional duration of each iteration. */
   iterationMs: Millis = 0;
+  /** Runs inside each commit, as the listeners of a real replica do. */
+  onCommit: () => void = () => undefined;
   #busyUntil: Millis = 0;
   #crashIn = Number.POSITIVE_INFINITY;
   #afterCrash: () => void = () => undefined;
@@ -406,6 +408,7 @@ export class Replica implements Endpoint {
             trace.add(EVENT.commit, self, commit.index, commit.blocks.length);
             trace.line(self, () => `applies commit ${commit.index} with ${commit.blocks.length} blocks`);
             observer.committed?.(this, commit);
+            this.onCommit();
             for (const read of this.#overdue.splice(0)) this.#query(read);
             this.#flushLater();
           },

@@ -510,8 +510,44 @@ const removedWithoutLastCommit = defineScenario({
   ],
 });
 
+/** A real replica stops its supervisor inside a commit if a listener cannot read the state. The process ends some time later. */
+function stopInsideCommit(run: ScenarioRun, member: MemberNumber, isDue: () => boolean): void {
+  const replica = run.world.replicas[member]!;
+  replica.onCommit = () => {
+    if (!isDue()) return;
+    replica.onCommit = () => undefined;
+    replica.runtime!.stop();
+    run.after(100, () => {
+      run.note(`replica ${member} is stopped`, Number(replica.runtime!.availability === "stopped"));
+      run.nemesis.apply({ verb: "reboot", member });
+    });
+  };
+}
+
+const stopInsideCommits = defineScenario({
+  name: "stop-inside-commit",
+  about: "an observer, a member that follows and a member that runs each stop inside a commit: they stay stopped",
+  spares: 1,
+  faults: [change(0, "observe")],
+  chaosMs: [2_000, 2_000],
+  script(run) {
+    const { network, replicas } = run.world;
+    const late = replicas[C]!;
+    const isInFirstEpoch = (): boolean => late.runtime?.epoch.epoch === 0;
+    run.after(300, () => stopInsideCommit(run, D, () => true));
+    run.after(700, () => {
+      network.tamper = (frame, _, to) => (to === C && frame[0] === BLOCK_KIND && isInFirstEpoch() ? undefined : frame);
+      stopInsideCommit(run, C, () => late.index === late.runtime!.epoch.start);
+      run.submit(A, NEW_ADDRESS);
+    });
+    run.after(1_400, () => stopInsideCommit(run, B, () => true));
+  },
+  check: (run) => [B, C, D].flatMap((member) => expectNote(run, `replica ${member} is stopped`, { least: 1 })),
+});
+
 export const EPOCHS: readonly Scenario[] = [
   removedWithoutLastCommit,
+  stopInsideCommits,
   growAndShrink,
   allReplaced,
   staleLearner,
