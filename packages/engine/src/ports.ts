@@ -76,7 +76,7 @@ export interface Links {
    * also go down when too much is queued for a member that does not read.
    *
    * A link joins two processes. A frame that is queued for one link must never arrive on a later one, because barriers and recoveries
-   * take each answer for one to a request of this process.
+   * assume that each answer belongs to a request of this process.
    */
   send(to: AuthorIndex, channel: Channel, frame: Uint8Array): void;
   /** Ends an iteration: writes all queued frames, one write for each connection. */

@@ -628,9 +628,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   /**
-   * Appends a checkpoint (safety.md, rule 17). Once it is durable, the block log deletes the records below its horizon. A restart
-   * still needs some of those: that a recovery has begun, the last signature for each author, and a divergence. So their copies are
-   * appended first, and are durable no later than the checkpoint.
+   * Appends a checkpoint (safety.md, rule 17). Once that record and a state with its commit are durable, the block log deletes
+   * the records below its horizon. A restart still needs some of those: that a recovery has begun, the last signature for each
+   * author, and a divergence. So their copies are appended first, and are durable no later than the checkpoint.
    */
   #writeCheckpoint(point: CommitPoint): void {
     this.#checkpointTime = point.time;

@@ -104,7 +104,7 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
 export interface SupervisorStart {
   /** All records of the block log, in order. */
   readonly records: Iterable<LogRecord>;
-  /** All arguments of `keepEnd`, in order. */
+  /** All arguments of `keepCertificate`, in order. */
   readonly certificates: readonly Uint8Array[];
 }
 

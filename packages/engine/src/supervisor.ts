@@ -1,6 +1,6 @@
 // Runs one epoch after the other. The state machine, the block log and the links outlive the runtime of an epoch.
 //
-// The supervisor is always in one phase. Each transition is a method whose name begins with `#become`.
+// The supervisor is always in one phase. Each transition except `stop` is a method whose name begins with `#become`.
 //
 //                         ┌───────────── the certificate of the epoch ─────────────┐
 //                         ▼                                                        │
@@ -9,7 +9,7 @@
 //                         └── the epoch has removed this replica ────► removed
 //
 // An epoch certificate leads from each phase back to `following`, and `stop` leads from each phase to `stopped`.
-// No transition leaves `stopped`.
+// No transition leaves `stopped`. A removed member that becomes a spare or an observer also returns to `following`.
 //
 // The end of an epoch is no phase, because it is a property of the state. A state is *sealed* if it includes the last commit of
 // the epoch. The runtime then still votes and answers, because other members may need its blocks to reach that commit, but it
@@ -354,6 +354,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
+   * Discards a state from which the block log cannot continue.
+   *
    * A replica whose state was corrupt starts with an empty one, which its block log may not reach back to. The block log still
    * has its votes, so the replica needs no recovery. It waits for a snapshot from which the block log can continue, and only then
    * runs the epoch.
@@ -363,8 +365,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const { index, membership } = this.#history;
     this.#resumableIndex = this.#oldestResumable(epoch);
     const lacksCheckpoint = index < this.#resumableIndex && membership.epoch <= epoch.epoch;
-    // A runtime starts only when the first state of its epoch is durable. So a state of an earlier epoch is an old copy. Between the
-    // certificate and that start, the checkpoints of the state's own epoch can show the same.
+    // A runtime starts only when the first state of its epoch is durable. So a state is an old copy if a runtime of a later epoch has
+    // written a record. If none has, the state is still an old copy if it is older than each usable checkpoint of its own epoch.
     const ownIndex = membership.epoch < epoch.epoch ? this.#oldestResumable(membership) : 0;
     const isOldCopy = hasRunAfter(membership, this.#records) || (index < ownIndex && Number.isFinite(ownIndex));
     if (!(lacksCheckpoint || isOldCopy) || this.isStateDiscarded) return;
@@ -1000,7 +1002,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#stateReceiver.stop(this.#ports.loop.now());
   }
 
-  /** A copy that has begun continues, also if the state seems unnecessary for a moment. */
+  /** A copy that has begun continues, even if the state seems unnecessary for a moment. */
   #runTransfer(isNeeded: boolean, need: Need, now: Millis): Restored | undefined {
     if (!isNeeded && !this.#stateReceiver.isCopying) {
       this.#stopTransfer();
@@ -1056,7 +1058,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   /**
    * Whether the member must begin the epoch with a recovery (safety.md, rule 18). `records` are those of this epoch.
    *
-   * Each block log has a random id, and the epoch names the id of each member. A block log with that id is older than the epoch,
+   * Each block log has an id, and the epoch names the id of each member. A block log with that id is older than the epoch,
    * so it has all that the member did in the epoch. With another id, the member may have made and signed blocks that it no longer
    * knows, and would contradict them. Once the epoch has a record, the runtime reads from the block log whether it recovers.
    */
@@ -1119,8 +1121,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   /**
-   * Whether a quorum of the newest epoch has its first state on disk (safety.md, rule 26). Only then may a removed member leave.
-   * Before, the removed members may have the only copies of that state.
+   * Whether a quorum of the newest epoch has stated that it runs (safety.md, rule 26). Its honest members then have the first state
+   * on disk, and a removed member may leave. Until then, the removed members may have the only copies of that state.
    */
   get hasNextEpochStarted(): boolean {
     const { committee, epoch } = this.#epochs;

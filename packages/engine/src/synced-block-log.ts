@@ -1,7 +1,9 @@
-// The block log of a runtime, which knows which of its records are durable.
+// Wraps the block log of a runtime, and tracks which records are durable. Only the syncs through this wrapper count, so a record
+// can be durable earlier than `isDurable` reports.
 //
-// The runtime asserts against it where a block or a signature leaves the replica. It knows nothing of rounds or signatures, so an
-// error in their bookkeeping cannot mislead it too.
+// `isDurable` decides when a checkpoint allows a deletion, and when a recovery ends. The assertions also use it where a block or a
+// signature leaves the replica. The wrapper tracks only positions, so an error in the bookkeeping of rounds or signatures does not
+// affect these assertions.
 import type { Round } from "@quorate/core";
 import type { BlockLog, LogRecord } from "./ports.ts";
 

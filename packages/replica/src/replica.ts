@@ -175,8 +175,8 @@ function checkHeap({ valueBytesMax }: Limits): void {
 }
 
 /**
- * Of each command, for the listeners of blocks. A view of each word of a long command would cost more than the rate limit charges
- * for the command.
+ * The number of words of each command that the listeners of blocks get. A view of each word of a long command would cost more than
+ * the rate limit charges for the command.
  */
 const LEADING_WORDS = 2;
 const leadingWord = (bytes: Uint8Array, start: number, end: number, position: number): Uint8Array =>

@@ -56,8 +56,8 @@ export function decodeEpochCertificate(bytes: Uint8Array): EpochCertificate | un
 }
 
 /**
- * Whether a quorum of this epoch has signed the certificate as its end (safety.md, rule 24). With less stake, all signers could be
- * faulty. They could then name a false committee, or take the only copies of the last state with them.
+ * Whether a quorum of this epoch has signed the certificate as its end (safety.md, rule 24). A quorum has more stake than may
+ * fail. If all signers could fail, they could name a false committee, or lose the only copies of the last state.
  */
 export function isCertificateOf(cluster: string, epoch: Epoch, certificate: EpochCertificate, verify: Verify): boolean {
   if (certificate.next.epoch !== epoch.epoch + 1) return false;

@@ -33,9 +33,10 @@ export const ATTEST_BURST_MS: Millis = 20;
 const ATTEST_SHARE = 1 / 4;
 
 /**
- * `epoch` is that of the claim's last commit. A member that has missed an epoch certificate may have a false state, and names an
- * earlier epoch.
- * So its signature does not count for a replica that has the epoch certificate.
+ * The bytes that a member signs for a claim. `epoch` is that of the claim's last commit.
+ *
+ * A member that has missed an epoch certificate may have a false state, and names an earlier epoch. So its signature does not count
+ * for a replica that has the epoch certificate.
  */
 export function statementOf(keys: Keys, epoch: number, claim: Claim): Uint8Array {
   const writer = new Writer(128);

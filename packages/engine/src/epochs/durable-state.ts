@@ -18,7 +18,7 @@ export class DurableState {
     this.index = history.index;
   }
 
-  /** Whether the state on the disk includes this commit. If it does not, it soon will. */
+  /** Whether the state on the disk includes this commit. If not, requests a flush, unless a commit is partly applied. */
   includes(index: CommitIndex): boolean {
     if (this.index >= index) return true;
     if (this.#requested < index && this.#history.partial === undefined) {

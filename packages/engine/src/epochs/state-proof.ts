@@ -59,7 +59,10 @@ export class StateProof {
     this.#blockLog.append(this.#round, RECORD);
   }
 
-  /** Whether the block log allows a replica with this last commit to take commits or a state. If not, it soon will. */
+  /**
+   * Whether a replica with this last commit may take commits or a state. If the block log first needs a record, this method appends
+   * and syncs that record.
+   */
   mayTakeState(index: CommitIndex): boolean {
     if (this.#records === "none") this.#writeAndSync();
     return this.#records === "written" && this.limit(index);

@@ -100,9 +100,9 @@ export class Checkpoints {
   /**
    * Lets the block log delete the records that no restart will need (safety.md, rule 17). `index` is the last commit on the disk.
    *
-   * A restart can use a checkpoint only if both that record and a state with its commit have survived. If the block log deleted
-   * the blocks before any other checkpoint, a loss of power would leave a replica that cannot derive its commits, and that has
-   * forgotten its own last round and its signatures.
+   * A restart can use a checkpoint only if both that record and a state with its commit have survived. So the block log keeps
+   * the blocks of the newest checkpoint for which both are durable. Otherwise a loss of power could leave a replica that cannot
+   * derive its commits, and that has forgotten its own last round and its signatures.
    */
   stateDurable(index: CommitIndex): void {
     const safe = this.#kept.findLastIndex((kept) => this.#blockLog.isDurable(kept.position) && kept.index <= index);

@@ -99,7 +99,7 @@ export class Recovery {
     return this.#state.kind !== "none" || this.#core.own.isLogShort;
   }
 
-  /** Whether a restart would find no recovery to continue. It serves an assertion, and so does not look at the state above. */
+  /** Whether a restart would find no recovery to continue. An assertion uses it, so it must not depend on `#state`. */
   get isEndedOnDisk(): boolean {
     return !this.#isBegunInLog && this.#blockLog.isDurable(this.#position);
   }

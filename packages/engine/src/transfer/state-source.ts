@@ -48,7 +48,7 @@ const SNAPSHOT_BURST_MS: Millis = 1500;
 const RESUMPTIONS_MAX = 2;
 /** A lease keeps its snapshot for at most this long, plus a millisecond for each byte of progress that the source has read. */
 const UNPAID_MS_MAX: Millis = 3_600_000;
-/** An iteration scans about this many bytes. Against the rate, they count a quarter. */
+/** An iteration scans about this many bytes. The rate limit counts a quarter of them. */
 const SCAN_BYTES = 1024 * 1024;
 const SCAN_WEIGHT = 0.25;
 /** Each request counts as at least this many bytes. */

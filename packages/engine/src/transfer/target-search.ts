@@ -253,8 +253,8 @@ export class TargetSearch {
   }
 
   /**
-   * Whether one of these members is honest (safety.md, rule 27). A state or a page of its manifest counts only with the word of
-   * such a set. Otherwise the Byzantine members could give this replica any state.
+   * Whether one of these members is honest (safety.md, rule 27). A state or a page of its manifest counts only if such a set has
+   * sent it. Otherwise the Byzantine members could give this replica any state.
    */
   isHonest(epoch: Epoch, members: readonly MemberNumber[]): boolean {
     return stakeOf(epoch, members) > epoch.fault.byzantine;

@@ -47,7 +47,7 @@ export async function fetchCertificates(
   return certificates;
 }
 
-/** Leaves a directory alone that a replica has used: it may be that of another one. */
+/** Stores the certificates, unless the directory already has data: those data may belong to another replica. */
 export async function keepCertificates(
   directory: string,
   genesisHash: Uint8Array,

@@ -61,7 +61,7 @@ export type Fault =
       readonly member: AuthorIndex;
     }
   /**
-   * The next so many times that an honest replica reaches the trace event, these faults follow. Their times count from that
+   * These faults follow each of the next `times` trace events of an honest replica. Their times count from that
    * moment, and their members from that replica: member 0 is the replica itself.
    */
   | {

@@ -34,7 +34,7 @@ import type { Replica } from "../world/replica.ts";
 import { CLUSTER, toyKeys } from "../world/toy-crypto.ts";
 import { EPOCH_ROUNDS, placeOf, WrittenRecords } from "./written-records.ts";
 
-/** The header of a block is shorter, and the checker keeps no payload. */
+/** The checker keeps this many bytes of a proposal. They include its whole header. */
 const HEADER_BYTES_MAX = 1024;
 /** Two blocks of a simulated author differ in their sizes, or within this many bytes. */
 const FINGERPRINT_BYTES = 96;
@@ -157,7 +157,7 @@ export class Causes {
     if (!this.#epochs.has(certificate.next.epoch)) this.#epochs.set(certificate.next.epoch, certificate.next);
   }
 
-  /** Call it when a member that has lost its seat stops to supply the first state of the next epoch. */
+  /** Call it when a member that has lost its seat stops supplying the first state of the next epoch. */
   left(replica: Replica): void {
     const { epoch } = replica.runtime!;
     const hasStarted = (index: AuthorIndex): boolean => {
@@ -304,7 +304,7 @@ export class Causes {
   }
 
   #fail({ self }: Replica, rule: number, text: string): void {
-    // One broken rule repeats in each round.
+    // A broken rule causes a violation in each round, so only the first ones are kept.
     if (this.violations.size < 5) this.violations.add(`rule ${rule}: member ${self} ${text}`);
   }
 }

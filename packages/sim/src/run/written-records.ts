@@ -12,7 +12,7 @@ export const EPOCH_ROUNDS: number = 2 ** 31;
 export const placeOf = (epoch: number, round: Round, author: AuthorIndex): number =>
   (epoch * EPOCH_ROUNDS + round) * 128 + author;
 
-/** The records that each state a fact which a restart must know, oldest first. A later record may replace an earlier one. */
+/** The records of one fact that a restart must know, oldest first. A later record may replace an earlier one. */
 type Carriers = { readonly position: number; readonly value: number }[];
 
 /** The value of a record that ends a recovery. A restart needs no such record. */
