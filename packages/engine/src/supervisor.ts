@@ -901,7 +901,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   /** One iteration in any phase without a runtime: applies the queued commits, takes a transition that is due, and runs the phase. */
   #runWithoutRuntime(now: Millis): void {
     const [follower, history] = [this.#follower, this.#history];
-    const isEndless = (this.role === "learner" || this.role === "observer") && this.isStateProven;
+    const isEndless = this.#followsWithoutSeat && this.isStateProven;
     const until = (): CommitIndex => (isEndless ? Number.POSITIVE_INFINITY : this.#followedEpoch.start);
     const hasMore = follower.apply(until());
     if (hasMore) this.#schedule();
@@ -910,8 +910,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       follower.wakeAt = this.#stateReceiver.wakeAt = Number.POSITIVE_INFINITY;
       return;
     }
-    // A former member would get its answers only after it has caught up.
-    if (this.role === "learner") this.#handover.abandon();
+    // A former member that keeps following does not stop at the end of its last epoch, so `Handover.passed` may never run.
+    if (this.#followsWithoutSeat) this.#handover.abandon();
     this.#proveState();
     if (!this.#isActive) return;
 
@@ -924,6 +924,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (this.#phase.kind === "following") this.#follow(now, until());
     else this.#stopTransfer();
     if (this.#phase.kind === "starting" && this.#mayRun()) this.#becomeRunning();
+  }
+
+  get #followsWithoutSeat(): boolean {
+    return this.role === "learner" || this.role === "observer";
   }
 
   /**

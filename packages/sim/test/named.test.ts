@@ -20,6 +20,7 @@ const SAMPLE = [
   "not-after",
   "timer-in-partition",
   "stop-inside-commit",
+  "unseated-member-answers",
   // The rules of docs/safety.md for epochs and for transfer.
   "first-signer-crashes",
   "sealed-member-answers",

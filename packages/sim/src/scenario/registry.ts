@@ -21,6 +21,7 @@ import { OUTAGES } from "./named/outages.ts";
 import { PARTIAL_COPIES } from "./named/partial-copies.ts";
 import { RECEIPTS } from "./named/receipts.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
+import { unseatedMemberAnswers } from "./named/selected-members.ts";
 import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
 import { STALLS } from "./named/stalls.ts";
 import { STOLEN_KEYS } from "./named/stolen-keys.ts";
@@ -56,6 +57,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...LONE_SOURCES,
   ...OUTAGES,
   hastyChanges,
+  unseatedMemberAnswers,
   ...UPGRADES,
   ...OBSERVERS,
   ...RECEIPTS,
