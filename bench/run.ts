@@ -6,6 +6,7 @@
 //   npm run bench -- plain keys        selected ones
 //   npm run bench -- plain             SET, GET, INCR, HSET and LPUSH, in memory and on LMDB
 //   npm run bench -- machine           commands in memory, up to a million keys (`machine 10000`: up to 10,000)
+//   npm run bench -- counters          CPU time of the state machine with and without the counters of its modules
 //   npm run bench -- longest           the commits that take longest, in memory
 //   npm run bench -- keys              commands on LMDB, up to ten million keys
 //   npm run bench -- search            queries of 100,000 texts beside MiniSearch, vectors, and writes outside of an index
@@ -90,6 +91,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
     const sizes = [1000, 10_000, 100_000, MILLION].filter((size) => size <= most);
     return several({ keys: benchKeys(sizes), map: benchMap(sizes), collections: benchCollections(sizes) });
   },
+  counters: async () => (await import("./micro/counters.ts")).benchCounters(),
   longest: () => benchLongest(LONGEST_ENTRIES),
   keys: (keys) => {
     const most = keys === undefined ? 10 * MILLION : Number(keys);

@@ -11,9 +11,9 @@ const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
 const TOOL = join(ROOT, "packages/instrument");
 const require = createRequire(import.meta.url);
 
-/** The guests: the modules of the services, their interpreters, and the built-in features. Tests name their modules `*.counted.ts`. */
+/** The guests: the modules of the services, their interpreters, and the built-in features. Tests import the module of one example, and name their own ones `*.counted.ts`. */
 const COUNTED =
-  /^(services\/\w+\/src\/module\/|packages\/(lua|evm)\/src\/|packages\/machine\/src\/(features\/|authoring\/|counted\.ts))|\.counted\.ts$/;
+  /^(services\/\w+\/src\/module\/|packages\/(lua|evm)\/src\/|packages\/machine\/src\/(features\/|authoring\/|counted\.ts))|^examples\/presence\/module\.ts$|\.counted\.ts$/;
 /** `code.ts` fills its tables on first use, and `determinism.ts` runs on some replicas only. */
 const NOT_COUNTED = /\.test\.ts$|^packages\/evm\/src\/code\.ts$|\/authoring\/determinism\.ts$/;
 /** These files count each operation of their programs themselves. */

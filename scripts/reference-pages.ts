@@ -1,5 +1,5 @@
 // The pages of the reference that follow from declarations in the code: errors, limits, settings and the interface of modules.
-import { VALUE_BYTES_MAX } from "@quorate/core";
+import { ALLOCATED_BYTES_MIN, VALUE_BYTES_MAX } from "@quorate/core";
 import { DEFAULT_CONFIG } from "@quorate/machine";
 import { errorWords } from "@quorate/machine/internals";
 import { SERVICES } from "quorate";
@@ -74,7 +74,12 @@ function limits(): readonly string[] {
         "`ERR … exceeds the limit of … steps`; the command is undone",
       ],
       [
-        "records that a command writes, and the keys, small records and collections that it reads, together with the memory of its script",
+        "memory that a command allocates, including its garbage and its records",
+        `${size(ALLOCATED_BYTES_MIN)} to ${size(machine.allocatedBytesPerCommand)}, [by the heap](../server.md#memory)`,
+        "`ERR the command allocates more than … bytes of memory`",
+      ],
+      [
+        "records that a command writes, and the keys and small records that it reads",
         size(machine.recordBytesPerCommand),
         "`ERR … exceeds the limit of … bytes of records in memory`",
       ],

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { inOnePiece } from "../../scripts/bundle.mjs";
+import { esbuildPlugin as countedModules } from "../../scripts/counted.mjs";
 import { ROOT } from "../cluster/bundle.ts";
 
 /** The mean of the members, for one operation. */
@@ -58,7 +59,7 @@ export async function countLoads({ loads = [], plant = (code) => code }: CountOp
       // It would turn class fields into calls.
       target: "esnext",
       sourcemap: false,
-      plugins: [],
+      plugins: [countedModules],
       external: ["lmdb"],
       banner: {
         js: 'import { createRequire as requireOf } from "node:module"; const require = requireOf(import.meta.url);',

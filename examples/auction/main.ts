@@ -2,10 +2,13 @@
 import assert from "node:assert/strict";
 import type { AddressInfo } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { importCounted } from "@quorate/instrument";
 import { call, createLocalCluster } from "quorate";
-import { auction, type Lot } from "./auction.ts";
+import type { Lot } from "./auction.ts";
 import { serve } from "./server.ts";
 
+// Counted code cannot stall a replica or fill its heap.
+const { auction } = await importCounted<typeof import("./auction.ts")>(new URL("auction.ts", import.meta.url));
 const cluster = await createLocalCluster({ replicas: 3, modules: [auction] });
 const servers = await Promise.all(cluster.replicas.map((replica) => serve(replica!)));
 const urls = servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}/lamp`);

@@ -1,17 +1,9 @@
-// A service that knows which devices are present. A device is present until its last heartbeat has expired.
+// A service that knows which devices are present. This file has its server.
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import {
-  type CommandDefinition,
-  type DeadlineKind,
-  integer,
-  type Module,
-  NO_KEYS,
-  type RecordKind,
-  type Reply,
-  rangedInteger,
-} from "@quorate/machine";
+import { importCounted } from "@quorate/instrument";
+import type { Reply } from "@quorate/machine";
 import {
   type ClientServer,
   Connection,
@@ -22,58 +14,9 @@ import {
   showCertificate,
 } from "@quorate/server";
 
-const DAY_MS = 86_400_000;
-
-/** By device: the end of its presence. The user of the last heartbeat owns the record, and each tenant has its own devices. */
-const DEVICES: RecordKind = { name: "presence.device", hasOwners: true, isForTenants: true };
-
-const beat: CommandDefinition = {
-  name: "PRESENCE.BEAT",
-  arity: 3,
-  flags: ["write", "grows"],
-  keys: NO_KEYS,
-  summary: "Keeps a device present for a time. Returns 1 if the device was absent.",
-  syntax: "PRESENCE.BEAT device milliseconds",
-  examples: [{ run: "PRESENCE.BEAT pump 5000", reply: "(integer) 1" }],
-  run(context, [device = "", ms = ""]) {
-    const until = context.start + rangedInteger(ms, 1, DAY_MS);
-    const records = context.records(DEVICES);
-    const [before, owner] = [records.get(device), context.access.owner.id];
-    if (before !== undefined) records.clearDeadline(loss.name, device, Number(before), records.ownerOf(device));
-    records.put(device, String(until), owner);
-    records.setDeadline(loss.name, device, until, owner);
-    return integer(before === undefined ? 1 : 0);
-  },
-};
-
-const has: CommandDefinition = {
-  name: "PRESENCE.HAS",
-  arity: 2,
-  flags: ["readonly"],
-  keys: NO_KEYS,
-  summary: "Returns 1 if a device is present.",
-  syntax: "PRESENCE.HAS device",
-  examples: [{ run: "PRESENCE.HAS pump", reply: "(integer) 0" }],
-  run: (context, [device = ""]) => integer(context.records(DEVICES).get(device) === undefined ? 0 : 1),
-};
-
-const loss: DeadlineKind = {
-  name: "presence.loss",
-  runsCommands: true,
-  // Redis clients can read the losses of each device from a hash. If the command fails, for example at `maxmemory`, the loss is not counted.
-  run(context, { id: device }) {
-    context.records(DEVICES).delete(device);
-    context.call(["HINCRBY", "presence:losses", device, "1"]);
-  },
-  discard: (context, { id: device }) => context.records(DEVICES).delete(device),
-};
-
-export const presenceModule: Module = {
-  name: "presence",
-  families: [{ name: "presence", title: "Presence of devices", isForTenants: true, commands: [beat, has] }],
-  records: [DEVICES],
-  deadlines: [loss],
-};
+export const { presenceModule } = await importCounted<typeof import("./module.ts")>(
+  new URL("module.ts", import.meta.url),
+);
 
 /** `PUT /DEVICE/MILLISECONDS` is a heartbeat, and `GET /DEVICE` asks for a device. The header Authorization holds a token. */
 async function start({ access, instruments, listen, replica, tls }: ServerHost): Promise<ClientServer> {
@@ -85,7 +28,7 @@ async function start({ access, instruments, listen, replica, tls }: ServerHost):
     response.once("close", () => open.delete(connection) && connection.close());
     // Without a valid token, the connection refuses the command if the cluster has users.
     if (headers.authorization) await connection.signIn(undefined, headers.authorization).catch(() => false);
-    const words = [method === "PUT" ? beat.name : has.name, ...url.slice(1).split("/")];
+    const words = [method === "PUT" ? "PRESENCE.BEAT" : "PRESENCE.HAS", ...url.slice(1).split("/")];
     connection.run(
       words.map((word) => Buffer.from(word)),
       (reply, outcome) => {

@@ -1,9 +1,11 @@
 // Prepares a release: sets the version, records the feature level, and builds and checks all that a tag publishes.
 // It commits nothing. After a failure or a dry run, all files are as before.
+
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
 import { folderOf } from "../../packages/node/test/levels/kept.ts";
+import { checkCounts } from "./counts.ts";
 import { outputOf, ROOT, runScript, step } from "./steps.ts";
 import { filesOfRelease, ReleaseError } from "./versions.ts";
 
@@ -19,6 +21,7 @@ runScript(() => {
   const files = filesOfRelease(ROOT, { version, date: new Date().toISOString().slice(0, 10), level: LEVEL_MAX });
   if (!existsSync(folderOf(LEVEL_MAX)))
     throw new ReleaseError(`level ${LEVEL_MAX} has no kept files; run npm run level:keep, and commit them`);
+  checkCounts(ROOT, folderOf(LEVEL_MAX));
   const before = [...files.keys()].map((path) => [path, readFileSync(join(ROOT, path), "utf8")] as const);
   // Ctrl-C also ends the running step, and this process must live on to restore the files.
   process.on("SIGINT", () => {});

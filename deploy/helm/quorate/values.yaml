@@ -63,7 +63,8 @@ metrics:
     interval: 15s
     labels: {}
 
-# The heap of Node.js gets half of the memory limit.
+# The heap of Node.js gets half of the memory limit, which must be 1Gi or more. A new cluster fits its limits to that heap, and its
+# replicas later refuse to start with a smaller one.
 resources:
   requests: { cpu: 250m, memory: 512Mi }
   limits: { memory: 2Gi }

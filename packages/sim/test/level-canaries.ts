@@ -17,6 +17,18 @@ export const LEVEL_CANARIES: readonly Canary[] = [
     report: /agreement/,
   },
   {
+    name: "commit-without-voucher",
+    about: "the new build applies a commit in which a counter of the old one has decided",
+    scenario: () => findScenario("upgrade-with-other-counts", 1)!,
+    broken: {
+      uses: upgradeWorkload({
+        countsDiffer: true,
+        prepare: (machine) => Object.defineProperty(machine, "counterDecidedAt", { value: 0 }),
+      }),
+    },
+    report: /agreement/,
+  },
+  {
     name: "raise-without-reports",
     about: "the level rises although a member has not reported it",
     scenario: rollingUpgrade,

@@ -1,4 +1,4 @@
-// Lets a member with a newer build apply commits in which the counters of the earlier build decide (docs/decisions/0037).
+// Lets a member with a newer build apply commits in which the counters of the earlier build decide (docs/decisions/0038).
 //
 // The two builds count work differently, so the newer one cannot know whether a counter has stopped a command. It applies such a commit
 // without counters, and only after another member has vouched that no counter decided in it. If a counter did, it takes a snapshot.

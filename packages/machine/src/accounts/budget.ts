@@ -6,7 +6,7 @@
 // postponed.
 //
 // A unit has two kinds of counts. Its code declares steps, which are the price that users see. The build also makes the code of
-// modules count its ticks and its allocations (docs/decisions/0037). These counters stop work whose price is missing or too low.
+// modules count its ticks and its allocations (docs/decisions/0038). These counters stop work whose price is missing or too low.
 import { ALLOCATION_MAX, type Counter, Tally, type TallyHost, uncounted } from "@quorate/counters";
 import { ByteSet } from "../base/byte-map.ts";
 import type { ByteString } from "../base/byte-string.ts";

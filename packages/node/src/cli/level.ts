@@ -22,7 +22,7 @@ export function addLevel(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-Upgrade the spares, the observers, and the members one at a time, then raise the level. Until then, all replicas behave
+Upgrade the members one at a time, and the spares and the observers, then raise the level. Until then, all replicas behave
 as the earlier version does, and can return to that version. A raise cannot be undone.
 In Byzantine mode, open the upgrade before the first member gets the new version. See docs/upgrades.md.
 

@@ -1,6 +1,6 @@
 // Clients run the worst legal commands against replicas with a small heap, while one replica after the other is killed. Other
 // clients write, and keep a record of what was acknowledged. `LEGAL_COMMANDS_MINUTES` sets another duration.
-import { createHash } from "node:crypto";
+
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
@@ -11,6 +11,7 @@ import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/proc
 import { expect, it } from "vitest";
 import { Chance } from "../../../../services/redis/test/module/compare/chance.ts";
 import { filling, LegalCommands, type Words } from "../../../../services/redis/test/module/legal-commands.ts";
+import { stateHashesOf } from "./state-hashes.ts";
 
 const RUN_MS = Number(process.env["LEGAL_COMMANDS_MINUTES"] ?? scaled({ small: 0, all: 0.25, long: 60 })) * 60_000;
 const MEMBERS = scaled({ small: 0, all: 5000, long: 20_000 });
@@ -69,7 +70,7 @@ it(
       for (const writer of writers) expect(await writer.lost(replica)).toEqual([]);
       expect(failuresOf(cluster, replica)).toEqual([]);
     }
-    await waitUntil(async () => new Set(await digests(cluster)).size === 1, "equal states of all replicas");
+    await waitUntil(async () => new Set(await stateHashesOf(cluster)).size === 1, "equal states of all replicas");
   },
   RUN_MS + 2 * READY_MS,
 );
@@ -100,32 +101,6 @@ function endOf(cluster: ProcessCluster, replica: number): string | undefined {
 function failuresOf(cluster: ProcessCluster, replica: number): readonly string[] {
   const log = readFileSync(join(cluster.directoryOf(replica), "log.jsonl"), "utf8");
   return log.split("\n").filter((line) => line.includes('"level":"error"'));
-}
-
-/** Hashes of the whole states. Replicas that have applied different commits have different ones. */
-async function digests(cluster: ProcessCluster): Promise<readonly string[]> {
-  const all: string[] = [];
-  for (let replica = 0; replica < cluster.size; replica++) {
-    const response = await fetch(`${cluster.httpUrl(replica)}/v1/backup?stale`);
-    const hash = createHash("sha256");
-    let isHead = true;
-    let tail = Buffer.alloc(0);
-    for await (const chunk of response.body!) {
-      let bytes = Buffer.concat([tail, chunk]);
-      if (isHead) {
-        // The first line names the time, and the last 32 bytes are a hash of all that.
-        const end = bytes.indexOf("\n");
-        if (end < 0) continue;
-        all.push(JSON.parse(bytes.toString("utf8", 0, end)).index);
-        bytes = bytes.subarray(end + 1);
-        isHead = false;
-      }
-      tail = bytes.subarray(-32);
-      hash.update(bytes.subarray(0, -32));
-    }
-    all[all.length - 1] += ` ${hash.digest("hex")}`;
-  }
-  return all;
 }
 
 /** Runs legal commands. An ECHO behind each tells where its reply ends, so that no client has to parse it. */

@@ -12,7 +12,7 @@ import {
 } from "@quorate/machine";
 import { Budget } from "@quorate/machine/internals";
 import { clusterOf, Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
-import { presenceModule } from "../../../../examples/presence/presence.ts";
+import { presenceModule } from "../../../../examples/presence/module.ts";
 import { moduleFor } from "../../../../services/ledger/test/module/driver.ts";
 import { Wallet } from "../../../../services/ledger/test/wallet.ts";
 import { Key } from "../../../machine/test/polls/fixtures.ts";

@@ -3,7 +3,11 @@
 // - `SET` stores its value behind a version byte, and replies `STORED`. `GET` reads both formats.
 // - `GET` has the option `LENGTH`.
 // - The command `GREET` exists.
+//
+// At all levels it counts differently: a script that begins with `--more` allocates 128 MiB more.
+
 import { LEVEL_MAX } from "@quorate/core";
+import { allocate } from "@quorate/counters";
 import { bulk, type CommandDefinition, type CommandFamily, integer, simple } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 
@@ -33,6 +37,13 @@ const commands: readonly CommandDefinition[] = [
   },
   { ...ping, name: "GREET", since: LEVEL_MAX, arity: 2, run: (_, [name]) => bulk(`hello ${name}`) },
 ];
+
+const script = before.get("EVAL")!;
+const { run } = script;
+script.run = (context, args) => {
+  if (args[0]!.startsWith("--more")) allocate(128 * 2 ** 20);
+  return run(context, args);
+};
 
 (redisModule.families as CommandFamily[]).push({ name: "next", title: "Next", commands });
 await import("../../src/bin.ts");

@@ -1,4 +1,5 @@
 // Follows docs/upgrades.md with two real builds: this one, and one with a higher level (next-build.ts).
+
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
@@ -8,10 +9,12 @@ import { promisify } from "node:util";
 import { connect } from "@quorate/client";
 import { LEVEL_MAX } from "@quorate/core";
 import { atEnd, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { Driver } from "@quorate/test-kit/driver";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, expect, it } from "vitest";
 import { consoleExamples, outputPattern } from "../cli/console-examples.ts";
 import { run } from "../cli/run.ts";
+import { stateHashesOf } from "../cluster/state-hashes.ts";
 import { bundleNextBuild } from "./bundle-next-build.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
@@ -145,6 +148,50 @@ it("a cluster is upgraded, rolled back and raised under load, and no client sees
   const { errors, rounds } = await load.stop();
   expect(errors).toEqual([]);
   expect(await ask(cluster, 1, "GET rounds")).toEqual([`"${rounds}"`]);
+});
+
+const garbageScript = (passes: number): string[] => [
+  "EVAL",
+  "--more\nredis.call('INCR', 'done') for i = 1, ARGV[1] do string.format('%5s', 'x') end",
+  "0",
+  String(passes),
+];
+
+it("an upgrade to a build with other counts, and its rollback, keep the states equal beside commands at the limit", async () => {
+  // A command may allocate 256 MiB, so only the next build would stop one that makes 190 MiB of garbage.
+  const cluster = await startProcessCluster({ nodeFlags: ["--max-old-space-size=512"] });
+  const small = new Driver({ config: { allocatedBytesPerCommand: 2 ** 20 } });
+  let passesPerMib = 0;
+  while (small.run(...garbageScript(passesPerMib + 50)).kind !== "error") passesPerMib += 50;
+  const client = await RespClient.connect(cluster.redisPort(2));
+  atEnd(() => client.close());
+  const succeeds = async (mib: number): Promise<boolean> =>
+    !(await client.run(...garbageScript(mib * passesPerMib))).startsWith("-");
+  const outcomes: boolean[] = [];
+  const attempt = async (): Promise<readonly boolean[]> => {
+    outcomes.push(await succeeds(190), await succeeds(300));
+    return outcomes.slice(-2);
+  };
+  const step = async (replica: number, entry: string | undefined, whileDown: readonly boolean[]): Promise<void> => {
+    await cluster.stop(replica);
+    expect(await attempt()).toEqual(whileDown);
+    await cluster.start(replica, [], entry);
+  };
+
+  await step(0, next, [true, false]);
+  await step(0, undefined, [true, true]);
+  await step(1, next, [true, false]);
+  await step(0, next, [true, true]);
+  await install(cluster, 2, next);
+  expect((await run("level", "raise", "--url", cluster.httpUrl(2))).code).toBe(0);
+  for (const replica of [0, 1, 2]) {
+    expect(await ask(cluster, replica, "GET done")).toEqual([`"${outcomes.filter(Boolean).length}"`]);
+    expect(readFileSync(join(cluster.directoryOf(replica), "log.jsonl"), "utf8")).not.toMatch(/"level":"error"/);
+  }
+  await waitUntil(async () => new Set(await stateHashesOf(cluster)).size === 1, "equal states of all replicas");
+  const raised = await RespClient.connect(cluster.redisPort(1));
+  atEnd(() => raised.close());
+  expect(await raised.run(...garbageScript(190 * passesPerMib))).toContain("allocates more than");
 });
 
 it("the earlier build stops at a raise that it has missed, and refuses to join, restore and recover", async () => {
