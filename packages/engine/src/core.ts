@@ -340,6 +340,7 @@ export class EpochCore {
     const content = buffer.subarray(start, payload?.end ?? end);
     const block = new Block(this.#isCertified ? withSignatures(content, NO_SIGNATURES) : content, members);
     block.tickets = payload?.tickets;
+    if (this.#isCertified) for (const ticket of payload?.tickets ?? []) ticket.proposed?.();
     this.#isCheckpointWanted = false;
     this.#assertRules(block);
     own.made(block);

@@ -85,6 +85,8 @@ export interface Links {
 
 /** A command of a local client that waits for its result. The state machine answers it when the command is applied. */
 export interface Ticket {
+  /** Byzantine mode: a block carries the command, so other members see it whether or not that block is ordered. */
+  proposed?(): void;
   /** The command gets no reply. `unknown`: it may have been applied, or may still be. */
   fail(outcome: "not-applied" | "unknown"): void;
 }

@@ -31,7 +31,7 @@ import {
   type TraceFacts,
   type TransferStatus,
 } from "@quorate/engine";
-import { byteString, type Machine, POSTPONED, type Reply } from "@quorate/machine";
+import { byteString, type Machine, type Reply } from "@quorate/machine";
 import {
   DEFAULT_DEADLINE_MS,
   type Logger,
@@ -54,6 +54,7 @@ import {
 import { linkPeers } from "../members/place.ts";
 import { limitLines } from "../telemetry/limited-log.ts";
 import type { Transport, TransportEvents } from "../transport/transport.ts";
+import { ClientCommand, type ClientCommandOptions } from "./client-command.ts";
 import { DivergenceError } from "./divergence.ts";
 import { outcomeOf } from "./forwarding.ts";
 import type { InstanceOptions } from "./instance-options.ts";
@@ -117,12 +118,6 @@ const BUSY_AFTER_MS = 1000;
 const CHANGE_MS = 1000;
 /** Rounds that displays show. */
 const GRAPH_ROUNDS = 60;
-
-interface ClientCommandOptions extends Pick<InstanceOptions, "clock" | "observer"> {
-  /** Why the replica refuses commands now. */
-  readonly refusal: () => Outcome;
-  readonly resubmissions: Resubmissions;
-}
 
 /** Orders the commands of clients, and answers their reads. Every `answer` is called once. */
 export class Consensus {
@@ -544,39 +539,4 @@ export class Consensus {
       reason: reason === "overloaded" && this.#supervisor.role === "observer" ? "no-quorum" : reason,
     };
   };
-}
-
-/** A command of a client until it is answered. */
-class ClientCommand implements CommandTicket {
-  readonly #options: ClientCommandOptions;
-  readonly #submission: Submission;
-  readonly #answer: (outcome: Outcome) => void;
-  readonly #since: Millis;
-
-  constructor(options: ClientCommandOptions, submission: Submission, answer: (outcome: Outcome) => void) {
-    this.#submission = submission;
-    this.#options = options;
-    this.#answer = answer;
-    this.#since = options.clock.monotonic();
-  }
-
-  reply(reply: Reply, index: CommitIndex, block: BlockRef): void {
-    if (reply !== POSTPONED) this.finish({ kind: "reply", reply, index, block });
-    else {
-      this.#options.observer.postponed();
-      this.#options.resubmissions.postponed(this.#submission, this.#answer, this.#since);
-    }
-  }
-
-  fail(outcome: "not-applied" | "unknown"): void {
-    if (outcome === "not-applied") this.finish(this.#options.refusal());
-    else
-      this.finish({ kind: "indeterminate", why: "this replica stopped or fell behind before the command was final" });
-  }
-
-  finish(outcome: Outcome): void {
-    const { clock, observer } = this.#options;
-    observer.answered(outcome.kind, clock.monotonic() - this.#since);
-    this.#answer(outcome);
-  }
 }

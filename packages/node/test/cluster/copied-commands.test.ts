@@ -1,0 +1,48 @@
+// A Byzantine member can copy a signed command from a proposal. So a replica must not promise that such a command is never applied.
+import { bytesOf, POSTPONED } from "@quorate/machine";
+import { ClientCommand, type ClientCommandOptions, NO_OBSERVER } from "@quorate/replica/internals";
+import { type Outcome, Resubmissions } from "@quorate/server";
+import { atEnd } from "@quorate/test-kit";
+import { expect, it, vi } from "vitest";
+import { call, createLocalCluster } from "../../src/index.ts";
+
+const REFUSED: Outcome = { kind: "refused", reason: "no-quorum" };
+
+function outcomeOf(isSigned: boolean, isProposed: boolean, end: (command: ClientCommand) => void): string | undefined {
+  const resubmissions = new Resubmissions({ send: (_, answer) => answer(REFUSED), now: () => 0, pausedMs: () => 0 });
+  const options = { clock: { monotonic: () => 0 }, observer: NO_OBSERVER, refusal: () => REFUSED, resubmissions };
+  const submission = {
+    words: [bytesOf("PING")],
+    user: "",
+    notAfter: 1,
+    ...(isSigned && { clientSignature: new Uint8Array(64) }),
+  };
+  let outcome: Outcome | undefined;
+  const command = new ClientCommand(options as ClientCommandOptions, submission, (each) => (outcome = each));
+  if (isProposed) command.proposed();
+  end(command);
+  return outcome?.kind;
+}
+
+it.for<[string, (command: ClientCommand) => void]>([
+  ["its block is not ordered", (command) => command.fail("not-applied")],
+  ["it is postponed, and then refused", (command) => command.reply(POSTPONED, 1, { round: 1, author: 0 })],
+])("only a signed command that other members have seen has an unknown outcome if %s", ([, end]) => {
+  expect([outcomeOf(true, true, end), outcomeOf(true, false, end), outcomeOf(false, true, end)]).toEqual([
+    "indeterminate",
+    "refused",
+    "refused",
+  ]);
+});
+
+it.for([0, 1])(
+  "the engine reports the proposal of a command only if it tolerates Byzantine members (%i)",
+  async (byzantine) => {
+    const proposed = vi.spyOn(ClientCommand.prototype, "proposed");
+    atEnd(() => proposed.mockRestore());
+    const cluster = await createLocalCluster({ replicas: 3 + byzantine, byzantine });
+    atEnd(() => cluster.close());
+    await call(cluster.replica(0), "SET", "k", "v");
+    expect(proposed.mock.calls.length > 0).toBe(byzantine > 0);
+  },
+);
