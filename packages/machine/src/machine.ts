@@ -335,6 +335,10 @@ export class Machine {
     return this.#parts.users.idOf(name);
   }
 
+  isBarredFromAdministration(user: string): boolean {
+    return this.#parts.guard.isBarredFromAdministration(user);
+  }
+
   /** Whether a command with this stamp would run now. */
   holdsSignIn(user: string, stamp: SignInStamp): boolean {
     return this.#parts.guard.holdsSignIn(principalOf(user), stamp);

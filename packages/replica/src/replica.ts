@@ -413,6 +413,10 @@ class OpenReplica implements OpenedReplica {
     return this.#ofUsers((machine) => machine.userId(name));
   }
 
+  isBarredFromAdministration(user: string): boolean {
+    return this.#ofUsers((machine) => machine.isBarredFromAdministration(user)) ?? true;
+  }
+
   holdsSignIn(user: string, stamp: SignInStamp): boolean {
     return this.#ofUsers((machine) => machine.holdsSignIn(user, stamp)) ?? true;
   }

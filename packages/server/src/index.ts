@@ -1,5 +1,6 @@
 export { type Access, createAccess } from "./access/access.ts";
-export { forwardingRefusal, isGuarded, trustedMembers, userOfSignIn } from "./access/guarded.ts";
+export { forwardingRefusal, isGuarded, userOfSignIn } from "./access/guarded.ts";
+export type { Need } from "./access/need.ts";
 export { sealRules } from "./access/seal-rules.ts";
 export { hashPassword, hashSecrets, tokenHash } from "./access/secrets.ts";
 export { NO_SIGN_IN, type SignIn } from "./access/sign-in.ts";

@@ -1,8 +1,10 @@
 // The URLs of one server on all members. A replica asks each other member once for each link.
 //
-// If members may be Byzantine, a member may name only its own host: clients send their credentials to these URLs.
+// Clients send their credentials to these URLs. So a URL must have the scheme of this server, and a user gets only the URLs of members
+// that may learn its secret. If members may be Byzantine, a member may name only its own host.
 import type { EpochMember, MemberNumber } from "@quorate/core";
 import { z } from "zod";
+import { trustedMembers } from "./access/guarded.ts";
 import { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";
 import type { RunningReplica } from "./running-replica.ts";
 
@@ -47,14 +49,16 @@ export class MemberUrls {
     this.#close?.();
   }
 
-  /** Undefined if the member has no such server that is reachable from here, or has not told it. */
-  async of(member: EpochMember): Promise<string | undefined> {
+  /** Undefined if the member has no such server that is reachable from here, has not told it, or must not get the user's secret. */
+  async of(member: EpochMember, user: string): Promise<string | undefined> {
     const { others, replica, scheme } = this.#options;
+    if (trustedMembers(replica, user)?.includes(member.name) === false) return undefined;
     const configured = others.get(member.name);
     if (configured !== undefined) return `${scheme}://${printAddress(configured)}`;
     if (member.number === replica.number) return this.#own();
     const url = await this.#ask(member.number);
-    const host = parseAddress(url?.split("//")[1] ?? "")?.host ?? "";
+    if (url?.startsWith(`${scheme}://`) !== true) return undefined;
+    const host = parseAddress(url.split("//")[1]!)?.host ?? "";
     const peerHost = replica.addressOf(member)?.host ?? "localhost";
     // A server on the loopback interface of another machine is not reachable from here.
     if (isLoopback(host)) return isLoopback(peerHost) ? url : undefined;

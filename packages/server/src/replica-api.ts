@@ -165,6 +165,8 @@ export interface ReplicaApi {
   readonly usersRevision: number | undefined;
   /** The revision of the users just before this one was created; undefined if it is not known. */
   userId(name: string): number | undefined;
+  /** Whether the machine refuses this user the category `admin`, also if its rules permit it. True while the users are not known. */
+  isBarredFromAdministration(user: string): boolean;
   /** False if the state shows that the sign-in with this stamp has ended. */
   holdsSignIn(user: string, stamp: SignInStamp): boolean;
   /** Number of other members whose newest block has this own block in its history. The commit `index` has ordered the block. */

@@ -225,6 +225,10 @@ class Solo implements SoloReplica {
     return this.#knowsUsers ? this.machine.usersRevision : undefined;
   }
 
+  isBarredFromAdministration(user: string): boolean {
+    return this.machine.isBarredFromAdministration(user);
+  }
+
   holdsSignIn(user: string, stamp: SignInStamp): boolean {
     return this.machine.holdsSignIn(user, stamp);
   }

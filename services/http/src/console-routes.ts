@@ -27,7 +27,7 @@ export async function getCluster(exchange: Exchange): Promise<void> {
     const { name } = member;
     if (name === replica.name) return { name, figures: ownFigures(exchange), problem: null };
     if (isKept) return { name, figures: null, problem: "a password stays at this replica; sign in with a key" };
-    const base = await urls.of(member);
+    const base = await urls.of(member, exchange.signIn.user ?? "");
     if (base === undefined) return { name, figures: null, problem: "no address in http.others" };
     const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
     try {

@@ -11,7 +11,6 @@ import {
   printAddress,
   printJoinToken,
   tokenKeyOf,
-  trustedMembers,
 } from "@quorate/server";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { isKeySignIn } from "./guard.ts";
@@ -30,8 +29,6 @@ type Joining = Extract<MemberChangeRequest, { readonly kind: "add" | "observe" |
 export async function getMembers(exchange: Exchange): Promise<void> {
   const { replica, urls } = exchange.server;
   const roster = readRoster(replica);
-  // A client follows each URL with its password. Another member could then act as that user.
-  const trusted = trustedMembers(replica, exchange.signIn.user ?? "");
   const members = roster.members.map(async (member): Promise<MembersReport["members"][number]> => {
     const { name, number, publicKey, stake } = member;
     const address = replica.addressOf(member);
@@ -43,7 +40,7 @@ export async function getMembers(exchange: Exchange): Promise<void> {
       state: !roster.up.has(number) ? "down" : roster.failed.has(number) ? "recovering" : "up",
       key: toHex(publicKey),
       address: address === undefined ? null : printAddress(address),
-      url: trusted?.includes(name) === false ? null : ((await urls.of(member)) ?? null),
+      url: (await urls.of(member, exchange.signIn.user ?? "")) ?? null,
     };
   });
   exchange.sendJson(200, {

@@ -3,8 +3,8 @@
 // Users are replicated state, so every replica checks secrets by itself. A change applies on a replica as soon as it has
 // applied the commit. Without users, every client may do everything; that is why servers listen on loopback by default.
 //
-// The machine enforces the permissions for its commands. Servers ask here for their own commands, and to keep refused
-// commands out of the log.
+// The machine enforces the permissions for its commands. Servers ask here for the entries of their own tables, and to keep
+// refused commands out of the log.
 //
 // Guarantees:
 // - Neither an answer nor its duration shows whether a user exists.
@@ -29,6 +29,7 @@ import {
 import type { ReplicaApi, Words } from "../replica-api.ts";
 import { signInRefusal } from "./guarded.ts";
 import { JobQueues } from "./job-queues.ts";
+import type { Need } from "./need.ts";
 import { Revocations } from "./revocations.ts";
 import { sealRules } from "./seal-rules.ts";
 import {
@@ -86,6 +87,11 @@ export interface Access {
    */
   refusal(user: string, command: TableEntry, words?: Words): string | undefined;
   /**
+   * Why the user lacks this access, as an error reply; undefined if the user has it. The user's rules must permit `command`, if the
+   * entry is one. For other entries, an administrator is a user whose rules permit USER.SET.
+   */
+  refusalFor(need: Need, user: string, command?: TableEntry, words?: Words): string | undefined;
+  /**
    * Calls the listener after each commit in which the user is removed or disabled, or loses a permission or a secret, or its sign-ins end. The user ""
    * has the permissions of `anonymous`. The call precedes the delivery of the commit's messages and changes.
    * Returns a function that removes the listener.
@@ -127,6 +133,7 @@ const CHECKED_BYTES_MAX = 2049;
 const WITH_SECRETS: ReadonlySet<string> = new Set(["acl", "auth", "config", "hello", "user.rules", "user.set"]);
 const LOADING = "LOADING this replica does not know its users yet; try again in a moment";
 const DEFAULT_BARRED = "NOPERM in Byzantine mode, the user default never administers; sign in as an administrator";
+const NEEDS_KEY = "NOPERM in a guarded cluster, only key users administer the cluster; sign in with a key";
 const NOAUTH = "NOAUTH Authentication required.";
 
 export function createAccess(replica: AccessHost, options: AccessOptions = {}): Access {
@@ -257,13 +264,22 @@ class ReplicatedAccess implements Access {
   }
 
   refusal(user: string, command: TableEntry, words?: Words): string | undefined {
-    if (this.open) return undefined;
+    return this.refusalFor("rules", user, command, words);
+  }
+
+  refusalFor(need: Need, user: string, command?: TableEntry, words?: Words): string | undefined {
+    if (need === "none" || this.open) return undefined;
     if (!this.#isLoaded) return LOADING;
     const name = user || this.anonymous;
     const found = name === undefined ? undefined : this.#users.find(name);
     if (found?.enabled !== true) return NOAUTH;
-    if (name === DEFAULT_USER && command.categories.includes("admin") && this.#barsDefault) return DEFAULT_BARRED;
-    return this.#refusalWithin(found.permissions, command, words);
+    const administers = need === "replica-admin" || need === "cluster-admin";
+    const checked = command ?? (administers ? this.#replica.commands.get("user.set") : undefined);
+    if (need === "sign-in" || checked === undefined) return undefined;
+    if (name === DEFAULT_USER && (administers || checked.categories.includes("admin")) && this.#barsDefault)
+      return DEFAULT_BARRED;
+    if (need === "cluster-admin" && this.#replica.isBarredFromAdministration(found.name)) return NEEDS_KEY;
+    return this.#refusalWithin(found.permissions, checked, words);
   }
 
   get #barsDefault(): boolean {

@@ -53,6 +53,7 @@ function trusting(users: Access): Access {
     catchUp: () => users.catchUp(),
     signedIn: (user, isConfirmed) => users.signedIn(user, isConfirmed),
     refusal: () => undefined,
+    refusalFor: () => undefined,
     onRevoked: (user, listener) => (user === "" ? () => {} : users.onRevoked(user, listener)),
     seal: (words) => users.seal(words),
     acceptsCertificate: (user) => users.acceptsCertificate(user),

@@ -6,7 +6,7 @@ import { UNBOUNDED } from "../module/key-range.ts";
 import { fieldIn, itemsIn, keyValueIn, numberIn } from "../replies.ts";
 import { bytesOfText, type Int64, numberOf } from "../wire/messages.ts";
 import { etcdError, Status } from "../wire/status.ts";
-import { type Context, type Handler, revisionOf, withRequest } from "./handler.ts";
+import { type Context, checkNeed, type Handler, revisionOf, withRequest } from "./handler.ts";
 import { readInSlices } from "./slices.ts";
 
 /** The version of the API. Kubernetes chooses its features by it. */
@@ -24,15 +24,11 @@ const headerOf = ({ caller, server }: Context): object => server.header(revision
 
 const unsupported = (todo: string): Handler => withRequest(() => Promise.reject(new Status("UNIMPLEMENTED", todo)));
 
-function checkAdministrator({ caller, server: { access, replica } }: Context): void {
-  if (access.refusal(caller.user, replica.commands.get("user.set")!) !== undefined) throw etcdError("denied");
-}
-
 async function memberList({ linearizable }: { readonly linearizable: boolean }, context: Context): Promise<object> {
   const { callers, memberId, replica, urls } = context.server;
   if (linearizable) await callers.read(["USER.REVISION"]);
   const members = replica.epoch.members.map(async (member) => {
-    const [peer, client] = [replica.addressOf(member), await urls.of(member)];
+    const [peer, client] = [replica.addressOf(member), await urls.of(member, context.caller.user)];
     return {
       ID: memberId(member.number),
       name: member.name,
@@ -92,10 +88,9 @@ async function hash({ revision: wanted }: { readonly revision: Int64 }, context:
 /** Streams a backup of the whole cluster, for `quorate restore`. */
 async function snapshot(_: unknown, context: Context): Promise<object> {
   const { call, caller, server } = context;
-  checkAdministrator(context);
   const check = (): void => {
     if (!caller.signIn.isValid) throw etcdError("invalidToken");
-    checkAdministrator(context);
+    checkNeed(context);
   };
   const outcome = await currentBackup(server.replica, { check });
   if (outcome.kind === "unconfirmed")

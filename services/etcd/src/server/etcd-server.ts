@@ -30,7 +30,7 @@ import { CLUSTER, ETCD_VERSION } from "./cluster.ts";
 import { Counts } from "./counts.ts";
 import { Gateway, type HttpExchange, sendError, sendJson } from "./gateway.ts";
 import { Grpc, refuseStream } from "./grpc.ts";
-import { type Handler, keepSignedIn, readStale, type ServerParts, statusNumber } from "./handler.ts";
+import { checkNeed, type Handler, keepSignedIn, readStale, type ServerParts, statusNumber } from "./handler.ts";
 import { KV } from "./kv.ts";
 import { LEASES } from "./leases.ts";
 import { Listener, type Request } from "./listener.ts";
@@ -251,6 +251,7 @@ class EtcdServer implements ClientServer {
       else {
         const context = { server, call, caller: await server.callers.identify(client, headers) };
         this.#clients.admit(client);
+        checkNeed(context);
         if (isLasting) keepSignedIn(context);
         call.finish(undefined, await HANDLERS[name]!(context));
       }

@@ -5,7 +5,7 @@ import type { Access, MemberUrls, RunningReplica } from "@quorate/server";
 import { fieldIn, type KeyValue, numberIn } from "../replies.ts";
 import type { Watches } from "../watch/watches.ts";
 import { bytesOfText } from "../wire/messages.ts";
-import { Status, statusOf } from "../wire/status.ts";
+import { etcdError, Status, statusOf } from "../wire/status.ts";
 import type { Call } from "./call.ts";
 import type { Caller, Callers } from "./callers.ts";
 import type { Counts } from "./counts.ts";
@@ -40,6 +40,11 @@ export const withRequest =
     if (request === undefined) throw new Status("INVALID", "the call has no request; send one");
     return await handle(request, context);
   };
+
+/** Throws a `Status` unless the caller has the access that its method needs. */
+export function checkNeed({ call, caller, server: { access } }: Context): void {
+  if (access.refusalFor(call.method.need, caller.user) !== undefined) throw etcdError("denied");
+}
 
 /** Counts a call that can last as a connection of its tenant, and ends it when its user loses a secret or a permission. */
 export function keepSignedIn({ call, caller, server: { access } }: Context): void {

@@ -1,4 +1,5 @@
 // The messages and methods of etcd's API, version 3.7. Names and numbers are those of its published interface.
+import type { Need } from "@quorate/server";
 import protobuf from "protobufjs/light.js";
 
 const ENUMERATIONS = {
@@ -95,74 +96,74 @@ const MESSAGES = {
 };
 
 type MessageName = keyof typeof MESSAGES;
-type Row = readonly [request: MessageName, response: MessageName, ...gatewayPaths: string[]];
+type Row = readonly [need: Need, request: MessageName, response: MessageName, ...gatewayPaths: string[]];
 
 const lease = (name: string): readonly string[] => [`lease/${name}`, `kv/lease/${name}`];
 
 /** The paths of the gateway are below `/v3/`. */
 const SERVICES = {
   "etcdserverpb.KV": {
-    Range: ["RangeRequest", "RangeResponse", "kv/range"],
-    RangeStream: ["RangeRequest", "RangeStreamResponse"],
-    Put: ["PutRequest", "PutResponse", "kv/put"],
-    DeleteRange: ["DeleteRequest", "DeleteResponse", "kv/deleterange"],
-    Txn: ["TxnRequest", "TxnResponse", "kv/txn"],
-    Compact: ["CompactRequest", "Done", "kv/compaction"],
+    Range: ["rules", "RangeRequest", "RangeResponse", "kv/range"],
+    RangeStream: ["rules", "RangeRequest", "RangeStreamResponse"],
+    Put: ["rules", "PutRequest", "PutResponse", "kv/put"],
+    DeleteRange: ["rules", "DeleteRequest", "DeleteResponse", "kv/deleterange"],
+    Txn: ["rules", "TxnRequest", "TxnResponse", "kv/txn"],
+    Compact: ["rules", "CompactRequest", "Done", "kv/compaction"],
   },
-  "etcdserverpb.Watch": { Watch: ["WatchRequest", "WatchResponse", "watch"] },
+  "etcdserverpb.Watch": { Watch: ["rules", "WatchRequest", "WatchResponse", "watch"] },
   "etcdserverpb.Lease": {
-    LeaseGrant: ["GrantRequest", "LeaseResponse", "lease/grant"],
-    LeaseRevoke: ["LeaseId", "Done", ...lease("revoke")],
-    LeaseKeepAlive: ["LeaseId", "LeaseResponse", "lease/keepalive"],
-    LeaseTimeToLive: ["TimeToLiveRequest", "TimeToLiveResponse", ...lease("timetolive")],
-    LeaseLeases: ["Empty", "LeasesResponse", ...lease("leases")],
+    LeaseGrant: ["rules", "GrantRequest", "LeaseResponse", "lease/grant"],
+    LeaseRevoke: ["rules", "LeaseId", "Done", ...lease("revoke")],
+    LeaseKeepAlive: ["rules", "LeaseId", "LeaseResponse", "lease/keepalive"],
+    LeaseTimeToLive: ["rules", "TimeToLiveRequest", "TimeToLiveResponse", ...lease("timetolive")],
+    LeaseLeases: ["rules", "Empty", "LeasesResponse", ...lease("leases")],
   },
   "etcdserverpb.Cluster": {
-    MemberAdd: ["Empty", "Done", "cluster/member/add"],
-    MemberRemove: ["Empty", "Done", "cluster/member/remove"],
-    MemberUpdate: ["Empty", "Done", "cluster/member/update"],
-    MemberList: ["MembersRequest", "MembersResponse", "cluster/member/list"],
-    MemberPromote: ["Empty", "Done", "cluster/member/promote"],
+    MemberAdd: ["sign-in", "Empty", "Done", "cluster/member/add"],
+    MemberRemove: ["sign-in", "Empty", "Done", "cluster/member/remove"],
+    MemberUpdate: ["sign-in", "Empty", "Done", "cluster/member/update"],
+    MemberList: ["sign-in", "MembersRequest", "MembersResponse", "cluster/member/list"],
+    MemberPromote: ["sign-in", "Empty", "Done", "cluster/member/promote"],
   },
   "etcdserverpb.Maintenance": {
-    Alarm: ["AlarmRequest", "AlarmResponse", "maintenance/alarm"],
-    Status: ["Empty", "StatusResponse", "maintenance/status"],
-    Defragment: ["Empty", "Done", "maintenance/defragment"],
-    Hash: ["HashRequest", "HashResponse", "maintenance/hash"],
-    HashKV: ["HashRequest", "HashResponse", "maintenance/hashkv"],
-    Snapshot: ["Empty", "SnapshotResponse", "maintenance/snapshot"],
-    MoveLeader: ["Empty", "Done", "maintenance/transfer-leadership"],
-    Downgrade: ["Empty", "Done", "maintenance/downgrade"],
+    Alarm: ["sign-in", "AlarmRequest", "AlarmResponse", "maintenance/alarm"],
+    Status: ["rules", "Empty", "StatusResponse", "maintenance/status"],
+    Defragment: ["sign-in", "Empty", "Done", "maintenance/defragment"],
+    Hash: ["rules", "HashRequest", "HashResponse", "maintenance/hash"],
+    HashKV: ["rules", "HashRequest", "HashResponse", "maintenance/hashkv"],
+    Snapshot: ["cluster-admin", "Empty", "SnapshotResponse", "maintenance/snapshot"],
+    MoveLeader: ["sign-in", "Empty", "Done", "maintenance/transfer-leadership"],
+    Downgrade: ["sign-in", "Empty", "Done", "maintenance/downgrade"],
   },
   "etcdserverpb.Auth": {
-    AuthEnable: ["Empty", "Done", "auth/enable"],
-    AuthDisable: ["Empty", "Done", "auth/disable"],
-    AuthStatus: ["Empty", "AuthStatusResponse", "auth/status"],
-    Authenticate: ["Password", "TokenResponse", "auth/authenticate"],
-    UserAdd: ["UserAddRequest", "Done", "auth/user/add"],
-    UserGet: ["Name", "RolesResponse", "auth/user/get"],
-    UserList: ["Empty", "UsersResponse", "auth/user/list"],
-    UserDelete: ["Name", "Done", "auth/user/delete"],
-    UserChangePassword: ["Password", "Done", "auth/user/changepw"],
-    UserGrantRole: ["GrantRoleRequest", "Done", "auth/user/grant"],
-    UserRevokeRole: ["RevokeRoleRequest", "Done", "auth/user/revoke"],
-    RoleAdd: ["Name", "Done", "auth/role/add"],
-    RoleGet: ["Role", "PermissionsResponse", "auth/role/get"],
-    RoleList: ["Empty", "RolesResponse", "auth/role/list"],
-    RoleDelete: ["Role", "Done", "auth/role/delete"],
-    RoleGrantPermission: ["PermitRequest", "Done", "auth/role/grant"],
-    RoleRevokePermission: ["ForbidRequest", "Done", "auth/role/revoke"],
+    AuthEnable: ["rules", "Empty", "Done", "auth/enable"],
+    AuthDisable: ["rules", "Empty", "Done", "auth/disable"],
+    AuthStatus: ["sign-in", "Empty", "AuthStatusResponse", "auth/status"],
+    Authenticate: ["none", "Password", "TokenResponse", "auth/authenticate"],
+    UserAdd: ["rules", "UserAddRequest", "Done", "auth/user/add"],
+    UserGet: ["rules", "Name", "RolesResponse", "auth/user/get"],
+    UserList: ["rules", "Empty", "UsersResponse", "auth/user/list"],
+    UserDelete: ["rules", "Name", "Done", "auth/user/delete"],
+    UserChangePassword: ["rules", "Password", "Done", "auth/user/changepw"],
+    UserGrantRole: ["rules", "GrantRoleRequest", "Done", "auth/user/grant"],
+    UserRevokeRole: ["rules", "RevokeRoleRequest", "Done", "auth/user/revoke"],
+    RoleAdd: ["rules", "Name", "Done", "auth/role/add"],
+    RoleGet: ["rules", "Role", "PermissionsResponse", "auth/role/get"],
+    RoleList: ["rules", "Empty", "RolesResponse", "auth/role/list"],
+    RoleDelete: ["rules", "Role", "Done", "auth/role/delete"],
+    RoleGrantPermission: ["rules", "PermitRequest", "Done", "auth/role/grant"],
+    RoleRevokePermission: ["rules", "ForbidRequest", "Done", "auth/role/revoke"],
   },
   "v3lockpb.Lock": {
-    Lock: ["LockRequest", "LockResponse", "lock/lock"],
-    Unlock: ["UnlockRequest", "Done", "lock/unlock"],
+    Lock: ["rules", "LockRequest", "LockResponse", "lock/lock"],
+    Unlock: ["rules", "UnlockRequest", "Done", "lock/unlock"],
   },
   "v3electionpb.Election": {
-    Campaign: ["LockRequest", "CampaignResponse", "election/campaign"],
-    Proclaim: ["ProclaimRequest", "Done", "election/proclaim"],
-    Leader: ["LockRequest", "LeaderResponse", "election/leader"],
-    Observe: ["LockRequest", "LeaderResponse", "election/observe"],
-    Resign: ["ProclaimRequest", "Done", "election/resign"],
+    Campaign: ["rules", "LockRequest", "CampaignResponse", "election/campaign"],
+    Proclaim: ["rules", "ProclaimRequest", "Done", "election/proclaim"],
+    Leader: ["rules", "LockRequest", "LeaderResponse", "election/leader"],
+    Observe: ["rules", "LockRequest", "LeaderResponse", "election/observe"],
+    Resign: ["rules", "ProclaimRequest", "Done", "election/resign"],
   },
 } satisfies Record<string, Record<string, Row>>;
 
@@ -171,6 +172,7 @@ const STREAMS = ["RangeStream", "Watch", "LeaseKeepAlive", "Snapshot", "Observe"
 
 export interface Method {
   readonly name: string;
+  readonly need: Need;
   /** For gRPC. */
   readonly path: string;
   readonly gatewayPaths: readonly string[];
@@ -202,10 +204,11 @@ const root = protobuf.Root.fromJSON({
 
 export const METHODS: ReadonlyMap<string, Method> = new Map(
   Object.entries(SERVICES).flatMap(([service, methods]) =>
-    Object.entries<Row>(methods).map(([name, [request, response, ...paths]]): [string, Method] => [
+    Object.entries<Row>(methods).map(([name, [need, request, response, ...paths]]): [string, Method] => [
       name,
       {
         name,
+        need,
         path: `/${service}/${name}`,
         gatewayPaths: paths.map((path) => `/v3/${path}`),
         request: root.lookupType(request),

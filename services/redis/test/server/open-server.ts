@@ -33,6 +33,7 @@ export const OPEN: Access = {
   catchUp: async () => true,
   signedIn: (user) => ({ ...NO_SIGN_IN, user }),
   refusal: () => undefined,
+  refusalFor: () => undefined,
   onRevoked: () => () => {},
   seal: (words) => words,
 };
