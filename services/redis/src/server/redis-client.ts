@@ -41,6 +41,8 @@ import {
   type ClientView,
   type CommandCall,
   countError,
+  isAdministration,
+  needOf,
   PUSHED,
   type ServerCommand,
   type ServerView,
@@ -528,18 +530,20 @@ export class RedisClient implements ClientView {
     if (command.arity >= 0 ? count !== command.arity : count < -command.arity) return wrongArity(command.name);
     if (count > SERVER_WORDS_MAX && command.group !== "pubsub")
       return error(`ERR '${route.name}' may have at most ${SERVER_WORDS_MAX} words`);
-    if (command.isPublic === true) return undefined;
+    const need = needOf(command, args);
+    if (need === "none") return undefined;
     const refusal =
-      connection.signInRefusal ?? this.#host.access.refusal(connection.actor, route.permissionFor(args), words);
+      connection.signInRefusal ??
+      this.#host.access.refusalFor(need, connection.actor, route.permissionFor(args), words);
     if (refusal !== undefined) {
       this.#recordDenial(route, words, refusal);
-      if (refusal.startsWith("NOPERM") && command.isAdmin?.(args) === true) {
+      if (refusal.startsWith("NOPERM") && isAdministration(need)) {
         const attempt = attemptOf(command, [command.name, ...args]);
         this.#host.replica.connections.refusals.report(connection.actor, connection.database, refusal, attempt);
       }
       return error(refusal);
     }
-    if (command.isAdmin?.(args) === true)
+    if (isAdministration(need))
       this.#audit("an administrative command", { user: connection.user, command: command.name });
     return undefined;
   }

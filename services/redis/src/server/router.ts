@@ -10,7 +10,13 @@ import { info } from "./commands/info.ts";
 import { SUBSCRIPTION_COMMANDS } from "./commands/pubsub.ts";
 import { sentinel } from "./commands/sentinel.ts";
 import { ADMINISTRATION_COMMANDS, UNSUPPORTED_COMMANDS } from "./commands/server.ts";
-import { type CallStatistics, newCallStatistics, type ServerCommand } from "./server-command.ts";
+import {
+  type CallStatistics,
+  isAdministration,
+  needOf,
+  newCallStatistics,
+  type ServerCommand,
+} from "./server-command.ts";
 
 /** The commands that the server answers itself, by name in upper case. */
 export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
@@ -64,7 +70,7 @@ export function createRouter(commands: CommandTable, before?: Router): Router {
 }
 
 function routeOf(serverCommand: ServerCommand): Route {
-  const { isAdmin, isForTenants } = serverCommand;
+  const { isForTenants } = serverCommand;
   const free = definitionOf(serverCommand, []);
   const admin = definitionOf(serverCommand, ["admin"]);
   const ofCluster = { ...admin, isForTenants: false };
@@ -73,14 +79,13 @@ function routeOf(serverCommand: ServerCommand): Route {
     serverCommand,
     machineCommand: undefined,
     permissionFor(args) {
-      if (isAdmin?.(args) === true) return isForTenants?.(args) === true ? admin : ofCluster;
-      return free;
+      if (!isAdministration(needOf(serverCommand, args))) return free;
+      return isForTenants?.(args) === true ? admin : ofCluster;
     },
     statistics: newCallStatistics(),
   };
 }
 
-/** With `admin` in `categories`, the user `default` of a cluster in Byzantine mode cannot run the command. */
 function definitionOf(
   { name, arity, channels, group, summary, syntax }: ServerCommand,
   categories: readonly string[],

@@ -2,7 +2,7 @@
 // protocol. router.ts lists them.
 
 import { type ByteString, copyOf, type KeySpec, type Reply } from "@quorate/machine";
-import type { Access, Connection, LocalOptions, RunningReplica } from "@quorate/server";
+import type { Access, Connection, LocalOptions, Need, RunningReplica } from "@quorate/server";
 import type { BlockingCommands } from "../connection/blocking.ts";
 import type { Transaction } from "../connection/transaction.ts";
 import type { ClientPause } from "./client-pause.ts";
@@ -31,14 +31,11 @@ export interface ServerCommand extends LocalOptions {
   /** In lower case. */
   readonly subcommands?: readonly string[];
   readonly keys?: KeySpec;
-  /** Whether these arguments need the permission `admin`. */
-  isAdmin?(args: readonly ByteString[]): boolean;
-  /** Whether the users of a tenant may run it, although it needs `admin`. It then concerns only their tenant. */
+  readonly need: Need | ((args: readonly ByteString[]) => Need);
+  /** Whether the users of a tenant may run it, although it needs an administrator. It then concerns only their tenant. */
   isForTenants?(args: readonly ByteString[]): boolean;
   /** Its arguments are channels, or patterns of channels, for which the user needs a permission. */
   readonly channels?: "all" | "patterns";
-  /** Clients may run it before they sign in. */
-  readonly isPublic?: boolean;
   /** In RESP2, a client with subscriptions may run only these. */
   readonly worksWhileSubscribed?: boolean;
   /** Requests behind it are not parsed before it is answered. */
@@ -47,6 +44,11 @@ export interface ServerCommand extends LocalOptions {
   translate?(args: readonly ByteString[], server: ServerView): readonly ByteString[] | undefined;
   run(call: CommandCall): Reply | Promise<Reply>;
 }
+
+export const needOf = ({ need }: ServerCommand, args: readonly ByteString[]): Need =>
+  typeof need === "function" ? need(args) : need;
+
+export const isAdministration = (need: Need): boolean => need === "replica-admin" || need === "cluster-admin";
 
 export interface CommandCall {
   readonly client: ClientView;

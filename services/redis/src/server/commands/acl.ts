@@ -17,6 +17,7 @@ import {
   SHA256,
   type User,
 } from "@quorate/machine";
+import type { Need } from "@quorate/server";
 import {
   array,
   bulk,
@@ -128,7 +129,7 @@ function dryRun({ server }: CommandCall, [name = "", ...words]: readonly ByteStr
   if (!arityFits(command, words.length)) return wrongArity(route.name);
   // As in Redis, the answer does not depend on whether the user is enabled.
   const denial = new Permissions({ ...permissions.user, enabled: true }).denialOf(command, words);
-  if (denial === undefined || route.serverCommand?.isPublic === true) return OK;
+  if (denial === undefined || route.serverCommand?.need === "none") return OK;
   const { object, reason } = denial;
   if (reason === "all-keys") return bulk(`This user has no permissions to access all keys, which '${object}' needs`);
   return bulk(`This user has no permissions to ${reason === "command" ? "run" : "access"} the '${object}' ${reason}`);
@@ -201,7 +202,14 @@ const SUBCOMMANDS: ReadonlyMap<string, readonly [min: number, max: number, run: 
   } satisfies Record<string, readonly [min: number, max: number, run: Subcommand]>),
 );
 
-const PUBLIC: ReadonlySet<string> = new Set(["whoami", "cat", "genpass", "help"]);
+/** The other subcommands show or change the users of the cluster. */
+const NEEDS: ReadonlyMap<string, Need> = new Map([
+  ["cat", "rules"],
+  ["genpass", "rules"],
+  ["help", "rules"],
+  ["whoami", "rules"],
+  ["log", "replica-admin"],
+]);
 
 export const acl: ServerCommand = {
   name: "ACL",
@@ -210,7 +218,7 @@ export const acl: ServerCommand = {
   summary: "Manages users with the rules of Redis. USER.SET has more options.",
   syntax: "ACL subcommand [argument ...]",
   subcommands: ["setuser", ...SUBCOMMANDS.keys()],
-  isAdmin: ([subcommand]) => !PUBLIC.has(subcommand?.toLowerCase() ?? ""),
+  need: ([subcommand]) => NEEDS.get(subcommand?.toLowerCase() ?? "") ?? "cluster-admin",
   translate([word, name, ...rules]) {
     const subcommand = word?.toLowerCase();
     if (name === undefined) return undefined;

@@ -195,7 +195,7 @@ export const client: ServerCommand = {
   summary: "Names, lists and disconnects clients.",
   syntax: "CLIENT subcommand [argument ...]",
   subcommands: [...SUBCOMMANDS.keys()],
-  isAdmin: ([subcommand]) => ADMIN_SUBCOMMANDS.has(subcommand?.toLowerCase() ?? ""),
+  need: ([subcommand]) => (ADMIN_SUBCOMMANDS.has(subcommand?.toLowerCase() ?? "") ? "replica-admin" : "rules"),
   isForTenants: ([subcommand]) => /^(list|kill|unblock)$/i.test(subcommand!),
   run(call) {
     const [word, ...args] = call.args;

@@ -23,7 +23,7 @@ import {
   unknownSubcommand,
   wrongArity,
 } from "../replies.ts";
-import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
+import { type CommandCall, isAdministration, type ServerCommand, type ServerView } from "../server-command.ts";
 
 const NONE: Reply = set([]);
 const NO_KEYS = { first: 0, last: 0, step: 0 };
@@ -72,9 +72,8 @@ function serverCommandInfo({
   group,
   summary,
   syntax,
-  isPublic,
+  need,
   inTransaction,
-  isAdmin,
   keys = NO_KEYS,
   subcommands = [],
 }: ServerCommand): CommandInfo {
@@ -82,9 +81,9 @@ function serverCommandInfo({
     "loading",
     "stale",
     "fast",
-    ...(isPublic === true ? ["no_auth"] : []),
+    ...(need === "none" ? ["no_auth"] : []),
     ...(inTransaction === "refuse" ? ["no_multi"] : []),
-    ...(isAdmin === undefined ? [] : ["admin"]),
+    ...(typeof need === "function" || isAdministration(need) ? ["admin"] : []),
   ];
   return { name, arity, flags, categories: ["connection"], group, summary, syntax, keys, subcommands };
 }
@@ -210,6 +209,7 @@ export const command: ServerCommand = {
   name: "COMMAND",
   arity: -1,
   group: "server",
+  need: "rules",
   summary: "Describes all commands, their arguments and the positions of their keys.",
   // The replies are large, so they must not pile up behind an unanswered command.
   when: "answered",

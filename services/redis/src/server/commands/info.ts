@@ -251,6 +251,7 @@ export const info: ServerCommand = {
   name: "INFO",
   arity: -1,
   group: "server",
+  need: "rules",
   summary: "Describes this replica, in the sections of Redis and a section `quorate`.",
   syntax: "INFO [section ...]",
   run: (call) => ({ kind: "verbatim", format: "txt", text: utf8(infoText(call)) }),

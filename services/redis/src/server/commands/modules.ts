@@ -15,9 +15,9 @@ export const moduleCommand: ServerCommand = {
   name: "MODULE",
   arity: -1,
   group: "server",
+  need: "replica-admin",
   summary: "LIST returns the modules of Redis whose commands Quorate has. The other subcommands are refused.",
   syntax: "MODULE LIST",
-  isAdmin: () => true,
   inTransaction: "refuse",
   run({ args, server }) {
     if (args.length !== 1 || args[0]!.toLowerCase() !== "list")

@@ -33,6 +33,7 @@ function change({ args, client, server }: CommandCall, kind: SubscriptionKind, i
 function subscriptionCommands(kind: SubscriptionKind, argument: string): readonly ServerCommand[] {
   const common = {
     group: "pubsub",
+    need: "rules",
     when: "answered",
     inTransaction: "refuse",
     worksWhileSubscribed: true,
@@ -64,6 +65,7 @@ const pubsub: ServerCommand = {
   name: "PUBSUB",
   arity: -2,
   group: "pubsub",
+  need: "rules",
   summary: "Returns channels with subscribers, and their numbers, on all replicas.",
   syntax: "PUBSUB subcommand [argument ...]",
   run({ args: [word, ...args], client, server: { subscriptions } }) {

@@ -64,6 +64,7 @@ export const sentinel: ServerCommand = {
   name: "SENTINEL",
   arity: -2,
   group: "server",
+  need: "rules",
   summary:
     "Names a replica that serves as the master, under any name, and the other replicas as sentinels. For clients that are configured for Sentinel.",
   syntax: "SENTINEL subcommand [argument ...]",

@@ -30,9 +30,9 @@ const saveCommand = (name: string, reply: Reply): ServerCommand => ({
   name,
   arity: name === "BGSAVE" ? -1 : 1,
   group: "server",
+  need: "replica-admin",
   summary: "No effect: every write is in the log before it is acknowledged.",
   syntax: name,
-  isAdmin: () => true,
   inTransaction: "refuse",
   run: ({ server }) => (durabilityOf(server) === "memory" ? NOT_DURABLE : reply),
 });
@@ -41,6 +41,7 @@ const lastSave: ServerCommand = {
   name: "LASTSAVE",
   arity: 1,
   group: "server",
+  need: "rules",
   summary:
     "Returns the current time, because every acknowledged write is in the log. With durability memory, the start time.",
   syntax: "LASTSAVE",
@@ -55,6 +56,7 @@ const role: ServerCommand = {
   name: "ROLE",
   arity: 1,
   group: "server",
+  need: "rules",
   summary: "Returns master on every replica, because every replica accepts writes.",
   syntax: "ROLE",
   run: ({ server }) => array([bulk("master"), integer(server.replica.appliedIndex), EMPTY]),
@@ -66,9 +68,9 @@ const slowLog: ServerCommand = {
   name: "SLOWLOG",
   arity: -2,
   group: "server",
+  need: "replica-admin",
   summary: "Returns the slowest commands of this replica. Their time includes the time that other replicas took.",
   syntax: "SLOWLOG subcommand [argument]",
-  isAdmin: () => true,
   run({ args: [word, ...args], server: { slowLog: log } }) {
     switch (word!.toLowerCase()) {
       case "get": {
@@ -97,9 +99,9 @@ const monitor: ServerCommand = {
   name: "MONITOR",
   arity: 1,
   group: "server",
+  need: "replica-admin",
   summary: "Shows the commands that this replica receives, and those of their scripts.",
   syntax: "MONITOR",
-  isAdmin: () => true,
   inTransaction: "refuse",
   // The user must not change between the check of the permission and the effect.
   when: "answered",
@@ -128,9 +130,9 @@ const latency: ServerCommand = {
   name: "LATENCY",
   arity: -2,
   group: "server",
+  need: "replica-admin",
   summary: "Returns how long commands of this replica took. Their time includes the time that other replicas took.",
   syntax: "LATENCY subcommand [argument ...]",
-  isAdmin: () => true,
   run({ args: [word, ...args], server }) {
     const { latencySpikes: spikes } = server;
     const last = spikes.all.at(-1);
@@ -188,6 +190,7 @@ const memory: ServerCommand = {
   name: "MEMORY",
   arity: -2,
   group: "server",
+  need: "rules",
   summary: "USAGE returns the bytes of a key. STATS returns the sizes of the process and of the data.",
   syntax: "MEMORY subcommand [argument ...]",
   subcommands: ["usage", "doctor", "purge", "stats", "malloc-stats", "help"],
@@ -244,7 +247,7 @@ const config: ServerCommand = {
     "Returns and sets parameters of this replica. Most have no effect. `maxmemory` and `maxmemory-policy` concern all replicas.",
   syntax: "CONFIG subcommand [argument ...]",
   subcommands: ["get", "set", "resetstat", "rewrite", "help"],
-  isAdmin: ([subcommand]) => subcommand?.toLowerCase() !== "get",
+  need: ([subcommand]) => (subcommand?.toLowerCase() === "get" ? "rules" : "replica-admin"),
   isForTenants: ([subcommand]) => subcommand?.toLowerCase() === "set",
   translate(args) {
     const [subcommand, name, password] = args.map((arg, at) => (at < 2 ? arg.toLowerCase() : arg));
@@ -283,6 +286,7 @@ const cluster: ServerCommand = {
   name: "CLUSTER",
   arity: -2,
   group: "cluster",
+  need: "rules",
   summary: "Refused as by a Redis server without cluster mode: every replica has all keys, so no client is redirected.",
   syntax: "CLUSTER subcommand [argument ...]",
   subcommands: ["help"],
@@ -298,9 +302,9 @@ const refused = (name: string, why: string): ServerCommand => ({
   name,
   arity: -1,
   group: "server",
+  need: "replica-admin",
   summary: `Refused: ${why}.`,
   syntax: name,
-  isAdmin: () => true,
   inTransaction: "refuse",
   run: () => error(`ERR ${name} is refused: ${why}`),
 });
@@ -320,6 +324,7 @@ export const UNSUPPORTED_COMMANDS: readonly ServerCommand[] = Object.entries(UNS
       name,
       arity: -1,
       group: "generic",
+      need: "rules",
       summary: "",
       syntax: name,
       inTransaction: "refuse",
