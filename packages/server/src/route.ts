@@ -1,9 +1,12 @@
 // A path on the HTTP port that another service answers. Messages are JSON text: the body of a POST, or a message of a WebSocket.
 // The HTTP server checks the origin, the credentials and its limits before a route sees a message.
+import type { Need } from "./access/need.ts";
 import type { SignIn } from "./access/sign-in.ts";
 
 export interface Route {
   readonly path: string;
+  /** The server checks a WebSocket only when it opens, so a route cannot be for administrators. */
+  readonly need: Extract<Need, "sign-in" | "rules">;
   /** Called for each POST, and for each WebSocket. */
   open(signIn: SignIn, socket: RouteSocket | undefined): RouteSession;
 }

@@ -47,14 +47,9 @@ export function getGraph(exchange: Exchange): void {
   exchange.sendJson(200, { rounds: exchange.server.replica.graph() });
 }
 
-/** Needs the permission to manage users, because a fault affects all clients. */
 export async function postFault(exchange: Exchange): Promise<void> {
-  const { access, faults, replica } = exchange.server;
+  const { faults } = exchange.server;
   if (faults?.conditions === undefined) throw noSuchPath();
-  const refusal = access.open
-    ? undefined
-    : access.refusal(exchange.signIn.user ?? "", replica.commands.get("user.set")!);
-  if (refusal !== undefined) throw problem("NOPERM", "only users that may run USER.SET may cause faults");
   const { fault, member } = await exchange.json(faultRequest);
   if (!faults.conditions.some(({ name }) => name === member)) throw badRequest(`the cluster has no member ${member}`);
   faults.cause(member, fault);

@@ -12,6 +12,7 @@ import {
   type Logger,
   type MemberUrls,
   type MemoryUser,
+  type Need,
   NO_SIGN_IN,
   type RunningReplica,
   type SignIn,
@@ -82,6 +83,8 @@ export class Exchange implements MemoryUser {
   params: Readonly<Record<string, string>> = {};
   /** The pattern of the route, for logs and metrics. The path itself may contain private data. */
   route: string = UNMATCHED;
+  /** The access that the route needs. */
+  need: Need = "sign-in";
   /** Without a user if there are no users, or the route needs no credentials. */
   signIn: SignIn = NO_SIGN_IN;
   readonly path: string;

@@ -6,6 +6,8 @@ import type { WebSocket } from "ws";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { type HttpProblem, problem, WRONG_SECRET } from "./problem.ts";
 
+const READS: ReadonlySet<string | undefined> = new Set(["GET", "HEAD"]);
+
 const quoted = (text: string): string => JSON.stringify(text.slice(0, 100));
 
 /** The user of the client's certificate, if that user may sign in. */
@@ -73,18 +75,25 @@ export async function authenticate(exchange: Exchange): Promise<string | undefin
 
 export const isKeySignIn = ({ headers }: IncomingMessage): boolean => /^key /i.test(headers.authorization ?? "");
 
-/** For actions that no signed command covers. Another member may have seen the signed sign-in, and can repeat it. */
-export function refuseKeySignIn({ request, server }: Exchange): void {
-  if (isKeySignIn(request) && isGuarded(server.replica))
+/** Throws an `HttpProblem` unless the signed-in user has the access that the route needs. */
+export function checkNeed({ need, request, server: { access, replica }, signIn }: Exchange): void {
+  const refusal = access.refusalFor(need, signIn.user ?? "");
+  if (refusal !== undefined) {
+    const { code, message } = splitError(refusal);
+    if (need === "sign-in" || need === "rules") throw problem(code, message);
+    throw problem("NOPERM", `only administrators may do this (${message})`);
+  }
+  // No signed command covers such a change. Another member may have seen the signed sign-in, and can repeat it.
+  if (need === "replica-admin" && !READS.has(request.method) && isKeySignIn(request) && isGuarded(replica))
     throw problem(
       "NOPERM",
-      `this needs an administrator of this replica; sign in as a password user that is bound to ${server.replica.name}`,
+      `this needs an administrator of this replica; sign in as a password user that is bound to ${replica.name}`,
     );
 }
 
 /** A replica that has not loaded its users answers LOADING: credentials would not help. */
-function notSignedIn({ server: { access, replica }, request }: Exchange): HttpProblem {
-  const { code, message } = splitError(access.refusal("", replica.commands.get("get")!) ?? "NOAUTH");
+function notSignedIn({ server: { access }, request }: Exchange): HttpProblem {
+  const { code, message } = splitError(access.refusalFor("sign-in", "") ?? "NOAUTH");
   if (code !== "NOAUTH") return problem(code, message);
   const todo = "send Authorization: Bearer TOKEN, or Basic with user name and password";
   const certificate = clientCertificate(request.socket);

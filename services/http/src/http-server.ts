@@ -30,7 +30,7 @@ import {
 } from "@quorate/server";
 import { type WebSocket, WebSocketServer } from "ws";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
-import { authenticate, certifiedUser, keepSignedIn } from "./guard.ts";
+import { authenticate, certifiedUser, checkNeed, keepSignedIn } from "./guard.ts";
 import { Admission, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
 import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./problem.ts";
 import { matchRoute, openApiDocument, type RouteMatch } from "./routes.ts";
@@ -278,7 +278,7 @@ class HttpServer implements ClientServer {
     const { request } = exchange;
     const match = this.#match(request.method ?? "", exchange.path);
     // Load balancers check the health under their own names, and the answer contains no data.
-    const isHealthCheck = match?.route?.isProbe === true && match.route.isPublic === true;
+    const isHealthCheck = match?.route?.isProbe === true && match.route.need === "none";
     const refused = this.#siteRefusal(request);
     if (refused !== undefined && !(isHealthCheck && refused.problem.code === "MISDIRECTED"))
       throw this.#logRefusal(refused, request);
@@ -304,7 +304,9 @@ class HttpServer implements ClientServer {
     exchange.route = route.path;
     exchange.params = params;
     const isLoading = route.isPublicWhileLoading === true && exchange.server.replica.usersRevision === undefined;
-    if (route.isPublic !== true && !isLoading) exchange.signIn = await this.#authenticate(exchange, false);
+    exchange.need = isLoading ? "none" : route.need;
+    if (exchange.need !== "none") exchange.signIn = await this.#authenticate(exchange, false);
+    checkNeed(exchange);
     await route.handle(exchange);
   }
 
@@ -317,7 +319,11 @@ class HttpServer implements ClientServer {
     const served = this.#routes.get(path);
     if (served === undefined) return path.startsWith("/") ? matchRoute(method, path) : undefined;
     const handle = (exchange: Exchange): Promise<void> => postToRoute(served, exchange);
-    return { route: method === "POST" ? { path, handle } : undefined, params: {}, allow: ["POST", "OPTIONS"] };
+    return {
+      route: method === "POST" ? { path, need: served.need, handle } : undefined,
+      params: {},
+      allow: ["POST", "OPTIONS"],
+    };
   }
 
   /** A request needs no read barrier, because its sign-in need not outlast its secret. */

@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { stakeWords } from "@quorate/core";
 import { currentBackup } from "@quorate/server";
 import type { Exchange } from "./exchange.ts";
-import { refuseKeySignIn } from "./guard.ts";
+import { checkNeed } from "./guard.ts";
 import { problem } from "./problem.ts";
 
 const ALIVE_WITHIN_MS = 5000;
@@ -56,14 +56,7 @@ export async function getMetrics(exchange: Exchange): Promise<void> {
   exchange.send(200, contentType, text);
 }
 
-/** Refuses users without the permission for USER.SET. */
-function checkAdministrator({ server, signIn: { user } }: Exchange): void {
-  const refused = server.access.refusal(user ?? "", server.replica.commands.get("user.set")!);
-  if (refused !== undefined) throw problem("NOPERM", "only administrators may do this; sign in as one");
-}
-
 export function getClients(exchange: Exchange): void {
-  checkAdministrator(exchange);
   const reports = exchange.server.servers.flatMap(({ clients }) => clients?.report() ?? []);
   const slow = reports.flatMap((report) => report.slow).sort((a, b) => b.at - a.at);
   const watches = reports.find((report) => report.watches !== undefined)?.watches;
@@ -71,8 +64,6 @@ export function getClients(exchange: Exchange): void {
 }
 
 export function deleteClient(exchange: Exchange): void {
-  checkAdministrator(exchange);
-  refuseKeySignIn(exchange);
   const disconnected = exchange.server.servers.some(({ clients }) =>
     clients?.disconnect(Number(exchange.params["client"])),
   );
@@ -81,11 +72,10 @@ export function deleteClient(exchange: Exchange): void {
 
 /** Streams a copy of the state, which contains everything. */
 export async function getBackup(exchange: Exchange): Promise<void> {
-  checkAdministrator(exchange);
   const { isClosing, replica } = exchange.server;
   const check = (): void => {
     if (!exchange.signIn.isValid) throw problem("NOAUTH", "the sign-in has ended; sign in again");
-    checkAdministrator(exchange);
+    checkNeed(exchange);
   };
   const outcome = await currentBackup(replica, { stale: exchange.queryFlag("stale"), check });
   if (outcome.kind === "unconfirmed")

@@ -1,5 +1,6 @@
 // All routes of the HTTP server in one table. The server matches requests against it, and `/openapi.json` is generated from
 // it, so the two cannot diverge.
+import type { Need } from "@quorate/server";
 import { z } from "zod";
 import { closeSession, getOperation, openSession, postCommands, postTxn, resolveOperation } from "./command-routes.ts";
 import { getConsoleFile, getPage } from "./console-files.ts";
@@ -39,12 +40,11 @@ interface Route {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
   /** `{name}` matches one segment; `{key}` matches the rest of the path, including slashes. */
   readonly path: string;
+  readonly need: Need;
   readonly summary: string;
   readonly parameters?: readonly Parameter[];
   readonly body?: Content;
   readonly responses: Readonly<Record<number, { readonly description: string; readonly content?: Content }>>;
-  /** Needs no credentials. */
-  readonly isPublic?: boolean;
   /** Needs no credentials while the replica does not know its users, because then no client can sign in. */
   readonly isPublicWhileLoading?: boolean;
   /** Answered also when the server has too many connections. */
@@ -111,6 +111,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/kv/{key}",
+    need: "rules",
     summary: "Read a string. The read is linearizable unless stale is set.",
     parameters: [STALE, { ...IF_NONE_MATCH, description: "Answer 304 if the key still has this ETag." }],
     responses: {
@@ -125,6 +126,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "PUT",
     path: "/v1/kv/{key}",
+    need: "rules",
     summary: "Write a string.",
     parameters: [
       { name: "ttlMs", in: "query", type: "integer", description: "The key expires after this many milliseconds." },
@@ -140,6 +142,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "DELETE",
     path: "/v1/kv/{key}",
+    need: "rules",
     summary: "Delete a key of any type.",
     parameters: [WITHIN, IF_MATCH, IF_NONE_MATCH, ...SESSION],
     responses: { 200: json("The key does not exist any more.", "KvDeleted") },
@@ -148,6 +151,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/commands",
+    need: "rules",
     summary: "Run one command, or several in order.",
     body: { "application/json": "CommandsBody" },
     responses: {
@@ -158,6 +162,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/commands",
+    need: "sign-in",
     summary: "List the commands of this cluster.",
     responses: { 200: json("Name, syntax and purpose of each command.", "CommandList") },
     handle: getCommands,
@@ -165,6 +170,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/txn",
+    need: "rules",
     summary: "Check conditions and run one of two lists of commands, atomically.",
     body: { "application/json": "TxnRequest" },
     responses: { 200: json("Whether the conditions held, and the replies.", "TxnResponse") },
@@ -173,6 +179,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/sessions",
+    need: "rules",
     summary: "Open a session. A numbered command in a session is applied once, even if it is sent several times.",
     body: { "application/json": "SessionRequest" },
     responses: { 201: json("The id of the session.", "SessionOpened") },
@@ -181,6 +188,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "DELETE",
     path: "/v1/sessions/{session}",
+    need: "rules",
     summary: "Close a session and delete its replies.",
     responses: { 200: json("Whether the session was open.", "SessionClosed") },
     handle: closeSession,
@@ -188,6 +196,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/ops/{session}/{seq}",
+    need: "rules",
     summary: "Get the outcome of a numbered command.",
     responses: { 200: json("The outcome, or pending.", "Operation") },
     handle: getOperation,
@@ -195,6 +204,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/ops/{session}/{seq}/resolve",
+    need: "rules",
     summary: "Make the outcome of a numbered command final. If it has not been applied, it never will be.",
     responses: { 200: json("The final outcome.", "Operation") },
     handle: resolveOperation,
@@ -202,6 +212,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/votes",
+    need: "rules",
     summary: "Open a vote.",
     parameters: [WITHIN, ...SESSION],
     body: { "application/json": "VoteRequest" },
@@ -211,6 +222,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/votes",
+    need: "rules",
     summary: "List up to 100 votes.",
     parameters: [
       { name: "open", in: "query", type: "boolean", description: "Only open votes." },
@@ -222,6 +234,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/votes/{id}",
+    need: "rules",
     summary: "Read a vote, or wait for its end.",
     parameters: [
       {
@@ -237,6 +250,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "DELETE",
     path: "/v1/votes/{id}",
+    need: "rules",
     summary: "Cancel an own vote.",
     parameters: [WITHIN, ...SESSION],
     responses: { 200: json("The vote is cancelled.", "VoteChanged") },
@@ -245,6 +259,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/votes/{id}/ballots",
+    need: "rules",
     summary: "List the voters of a vote with their ballots.",
     responses: { 200: json("The voters, in the order of their names.", "BallotList") },
     handle: getBallots,
@@ -252,6 +267,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/votes/{id}/ballots",
+    need: "rules",
     summary: "Cast a ballot. It is safe to repeat the request.",
     parameters: [WITHIN, ...SESSION],
     body: { "application/json": "BallotRequest" },
@@ -261,6 +277,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/watch",
+    need: "rules",
     summary: "Stream changes as server-sent events. A client can resume the stream on any replica.",
     parameters: [
       {
@@ -296,6 +313,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/ws",
+    need: "none",
     summary: "Open a WebSocket for commands, transactions and watches. Messages are SocketRequest and SocketResponse.",
     responses: {
       101: { description: "The WebSocket is open.", content: { "application/json": "SocketResponse" } },
@@ -304,13 +322,13 @@ export const ROUTES: readonly Route[] = [
         content: { "application/problem+json": "Problem" },
       },
     },
-    isPublic: true,
-    // The server handles WebSocket upgrades before it matches routes.
+    // The server handles WebSocket upgrades before it matches routes. A client signs in on the socket.
     handle: refuseWithoutUpgrade,
   },
   {
     method: "GET",
     path: "/v1/tunnels/{server}",
+    need: "none",
     summary: "Open a WebSocket that carries a connection to another server of this replica. Sign in as on its port.",
     responses: {
       101: { description: "The WebSocket is open. Its messages are the bytes of the connection." },
@@ -319,12 +337,12 @@ export const ROUTES: readonly Route[] = [
         content: { "application/problem+json": "Problem" },
       },
     },
-    isPublic: true,
     handle: refuseWithoutUpgrade,
   },
   {
     method: "GET",
     path: "/v1/status",
+    need: "sign-in",
     summary: "Get the status of this replica, and of the other members as it sees them.",
     responses: { 200: json("The status.", "StatusReport") },
     handle: getStatus,
@@ -332,6 +350,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/explain",
+    need: "sign-in",
     summary: "Find out what is slow or stuck, and what to do.",
     responses: { 200: json("The findings, most severe first.", "ExplainReport") },
     isPublicWhileLoading: true,
@@ -340,6 +359,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/members",
+    need: "sign-in",
     summary: "List the members and the replicas that join, as this replica sees them.",
     responses: { 200: json("The members, in the order of the committee.", "MembersReport") },
     handle: getMembers,
@@ -347,6 +367,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/members",
+    need: "rules",
     summary: "Add, replace, remove or change a member. Only for administrators.",
     body: { "application/json": "MemberChangeRequest" },
     responses: { 200: json("The plan. For a new member, also the token for `quorate join`.", "MemberChanged") },
@@ -355,6 +376,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/members/plan",
+    need: "sign-in",
     summary: "Find out what the cluster tolerates before, during and after a change. Changes nothing.",
     body: { "application/json": "MemberChange" },
     responses: { 200: json("The plan.", "MemberPlan") },
@@ -363,6 +385,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "DELETE",
     path: "/v1/members/joining/{name}",
+    need: "rules",
     summary: "Cancel the token of a new member, or remove it while it is joining. Only for administrators.",
     responses: { 200: json("The replica cannot become a member.", "AnyObject") },
     handle: deleteJoining,
@@ -370,6 +393,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/receipts/{number}",
+    need: "rules",
     summary: "Get the receipt of a command that RECEIPT.RUN has run. Only for its user and for administrators.",
     parameters: [FROM_EPOCH],
     responses: { 200: json("The command, its reply, and the signatures of a quorum.", "ReceiptReport") },
@@ -378,15 +402,16 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/ends",
+    need: "none",
     summary: "Get the certificates that lead from the genesis to the present members, at most 64 at once.",
     parameters: [FROM_EPOCH],
     responses: { 200: json("The certificates, oldest first.", "EndsReport") },
-    isPublic: true,
     handle: getEnds,
   },
   {
     method: "GET",
     path: "/v1/figures",
+    need: "sign-in",
     summary: "Get samples of rates, latencies and sizes of the last hour, and recent events.",
     parameters: [AFTER],
     responses: { 200: json("The samples, oldest first.", "FiguresReport") },
@@ -395,7 +420,8 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/cluster",
-    summary: "Get the figures of all replicas. This replica asks the others at their HTTP addresses.",
+    need: "sign-in",
+    summary: "Get the figures of all replicas. This replica asks the others over its links to them.",
     parameters: [AFTER],
     responses: { 200: json("The figures of each replica, or why there are none.", "ClusterReport") },
     handle: getCluster,
@@ -403,6 +429,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/graph",
+    need: "sign-in",
     summary: "Get the last rounds of the block graph.",
     responses: { 200: json("The rounds, oldest first.", "GraphReport") },
     handle: getGraph,
@@ -410,6 +437,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/faults",
+    need: "cluster-admin",
     summary: "Cause a fault. The path exists only in clusters that quorate local runs.",
     body: { "application/json": "FaultRequest" },
     responses: { 200: json("The fault follows.", "AnyObject") },
@@ -418,6 +446,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/clients",
+    need: "replica-admin",
     summary:
       "Get the Redis and etcd clients of this replica, its etcd watches, and its slowest commands. Only for administrators.",
     responses: { 200: json("The clients, watches and commands.", "ClientsReport") },
@@ -426,6 +455,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "DELETE",
     path: "/v1/clients/{client}",
+    need: "replica-admin",
     summary: "Disconnect a Redis or etcd client. Only for administrators.",
     responses: { 200: json("Whether the client was connected.", "AnyObject") },
     handle: deleteClient,
@@ -433,6 +463,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/backup",
+    need: "cluster-admin",
     summary: "Get a consistent copy of all data, with all acknowledged writes. Only for administrators.",
     parameters: [{ ...STALE, description: "Copy the local state also without a quorum. It can lack writes." }],
     responses: {
@@ -443,36 +474,37 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/livez",
+    need: "none",
     summary: "Check that the event loop runs and the disk accepts writes. Does not depend on other replicas.",
     parameters: [VERBOSE],
     responses: HEALTH,
-    isPublic: true,
     isProbe: true,
     handle: getLive,
   },
   {
     method: "GET",
     path: "/readyz",
+    need: "none",
     summary: "Check that this replica can serve linearizable reads and writes.",
     parameters: [VERBOSE],
     responses: HEALTH,
-    isPublic: true,
     isProbe: true,
     handle: getReady,
   },
   {
     method: "GET",
     path: "/startupz",
+    need: "none",
     summary: "Check that the replica has read its disk and listens.",
     parameters: [VERBOSE],
     responses: HEALTH,
-    isPublic: true,
     isProbe: true,
     handle: getStarted,
   },
   {
     method: "GET",
     path: "/metrics",
+    need: "sign-in",
     summary: "Get metrics for Prometheus.",
     responses: { 200: { description: "The Prometheus text format.", content: { "text/plain": "text" } } },
     isProbe: true,
@@ -481,22 +513,23 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/openapi.json",
+    need: "none",
     summary: "Get this document.",
     responses: { 200: json("OpenAPI 3.1.", "AnyObject") },
-    isPublic: true,
     handle: getOpenApi,
   },
   {
     method: "GET",
     path: "/",
+    need: "none",
     summary: "Open the console.",
     responses: { 200: { description: "A web page.", content: { "text/html": "text" } } },
-    isPublic: true,
     handle: getPage,
   },
   {
     method: "GET",
     path: "/console/{file}",
+    need: "none",
     summary: "Get a file of the console.",
     responses: {
       200: {
@@ -504,7 +537,6 @@ export const ROUTES: readonly Route[] = [
         content: { "text/javascript": "text", "text/css": "text" },
       },
     },
-    isPublic: true,
     handle: getConsoleFile,
   },
 ];
@@ -523,7 +555,7 @@ const PATTERNS: readonly Pattern[] = [...new Set(ROUTES.map(({ path }) => path))
 
 export interface RouteMatch {
   /** Undefined if the path does not support the method. */
-  readonly route: Pick<Route, "path" | "handle" | "isPublic" | "isPublicWhileLoading" | "isProbe"> | undefined;
+  readonly route: Pick<Route, "path" | "need" | "handle" | "isPublicWhileLoading" | "isProbe"> | undefined;
   readonly params: Readonly<Record<string, string>>;
   /** The methods of the path. */
   readonly allow: readonly string[];
@@ -585,7 +617,7 @@ export function openApiDocument(version: string): JsonObject {
   };
 }
 
-function operationOf({ path, summary, parameters = [], body, responses, isPublic }: Route): JsonObject {
+function operationOf({ path, summary, parameters = [], body, responses, need }: Route): JsonObject {
   const pathParameters = [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => ({
     name,
     in: "path",
@@ -596,7 +628,7 @@ function operationOf({ path, summary, parameters = [], body, responses, isPublic
   const otherParameters = parameters.map(({ type, ...parameter }) => ({ ...parameter, schema: { type } }));
   return {
     summary,
-    ...(isPublic === true ? { security: [] } : {}),
+    ...(need === "none" ? { security: [] } : {}),
     parameters: [...pathParameters, ...otherParameters],
     ...(body === undefined ? {} : { requestBody: { required: true, content: contentOf(body) } }),
     responses: {

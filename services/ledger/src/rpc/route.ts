@@ -54,6 +54,7 @@ export function createRpcRoute(host: RouteHost): Route {
   const count = (status: string): void => sent.inc({ status });
   return {
     path: "/eth",
+    need: "rules",
     open(signIn, socket) {
       const caller = new Caller(host, readers, signIn);
       const subscriptions = socket && new Subscriptions(socket, caller, blocks);
