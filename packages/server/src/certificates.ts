@@ -28,12 +28,6 @@ export function authorityProblem(ca: string | Buffer): string | undefined {
   return problemOf(() => certificates.map((text) => new X509Certificate(text)));
 }
 
-/** Whether the authority of the clients has also issued the server's certificate. */
-export function isOwnAuthority({ ca = "", cert }: ServerTls): boolean {
-  const own = new X509Certificate(cert);
-  return certificatesIn(ca).some((text) => own.checkIssued(new X509Certificate(text)));
-}
-
 /** Including an incomplete one. */
 function certificatesIn(pem: string | Buffer): readonly string[] {
   return String(pem).match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g) ?? [];

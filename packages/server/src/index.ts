@@ -10,7 +10,6 @@ export { CallError, type CallOutcome, call, type TryCallOptions, tryCall, type V
 export {
   authorityProblem,
   certificateProblem,
-  isOwnAuthority,
   type ServerTls,
   showCertificate,
   tlsOptions,

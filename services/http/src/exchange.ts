@@ -20,6 +20,7 @@ import {
 import type { z } from "zod";
 import { percentDecoded } from "./json-reply.ts";
 import type { HttpLimits } from "./limits.ts";
+import type { MemberFigures } from "./member-figures.ts";
 import { badRequest, type HttpProblem, problem, type RefusalLog } from "./problem.ts";
 import type { Watches } from "./watches.ts";
 
@@ -44,8 +45,7 @@ export interface ServerContext {
   readonly watches: Watches;
   readonly instruments: Instruments;
   readonly urls: MemberUrls;
-  /** Sends a request to the HTTP server of another replica. */
-  readonly fetchOther: typeof fetch;
+  readonly memberFigures: MemberFigures;
   readonly consoleDirectory: string | undefined;
   /** All servers of the replica. */
   readonly servers: readonly ClientServer[];

@@ -11,8 +11,6 @@ import {
   ClientMemory,
   type ClientServer,
   type Counter,
-  fetchWith,
-  isOwnAuthority,
   type Listen,
   type Logger,
   listenAt,
@@ -32,6 +30,7 @@ import { type WebSocket, WebSocketServer } from "ws";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
 import { authenticate, certifiedUser, checkNeed, keepSignedIn } from "./guard.ts";
 import { Admission, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
+import { MemberFigures } from "./member-figures.ts";
 import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./problem.ts";
 import { matchRoute, openApiDocument, type RouteMatch } from "./routes.ts";
 import { postToRoute, RouteClient } from "./service-routes.ts";
@@ -85,7 +84,6 @@ class HttpServer implements ClientServer {
   readonly #routes: ReadonlyMap<string, Route>;
   readonly #whyMissing: ReadonlyMap<string, string>;
   readonly #sockets = new Set<SocketClient>();
-  #fetchOther: typeof fetch;
   #pinging: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
 
@@ -120,7 +118,6 @@ class HttpServer implements ClientServer {
       "code",
     ]);
     this.#logger = logger;
-    this.#fetchOther = fetchForOthers(tls);
     const watches = new Watches({ replica, access, limits: this.#limits });
     instruments.gauge("watchers", "Open watches over HTTP and WebSocket.", (set) => set(watches.count));
     instruments.gauge("watch_lag_revisions", "Revisions by which the slowest watch is behind.", (set) =>
@@ -140,7 +137,7 @@ class HttpServer implements ClientServer {
         scheme: tls === undefined ? "http" : "https",
         hostName: hosts[0],
       }),
-      fetchOther: (url, init) => this.#fetchOther(url, init),
+      memberFigures: new MemberFigures(replica.peers, instruments),
       servers,
       consoleDirectory,
       faults,
@@ -181,7 +178,6 @@ class HttpServer implements ClientServer {
 
   renewCertificate(tls: ServerTls): void {
     showCertificate(this.#server, {}, tls);
-    this.#fetchOther = fetchForOthers(tls);
   }
 
   async open({ host, port }: Listen): Promise<void> {
@@ -206,6 +202,7 @@ class HttpServer implements ClientServer {
     const bound = server.address() as AddressInfo;
     this.address = bound.family === "IPv6" ? `[${bound.address}]:${bound.port}` : `${bound.address}:${bound.port}`;
     this.#context.urls.open({ host, port: bound.port });
+    this.#context.memberFigures.open();
     this.#pinging = setInterval(() => {
       for (const socket of this.#sockets) socket.ping();
     }, this.#limits.socketPingMs).unref();
@@ -234,6 +231,7 @@ class HttpServer implements ClientServer {
     this.#server.closeIdleConnections();
     clearInterval(this.#pinging);
     this.#context.urls.close();
+    this.#context.memberFigures.close();
     this.#context.watches.close(STOPPING);
     const cut = this.dismiss();
     // Node does not close connections that become idle after their last response.
@@ -462,11 +460,6 @@ class HttpServer implements ClientServer {
       "Access-Control-Max-Age": "600",
     };
   }
-}
-
-/** The other replicas are expected to have the authority of this one. */
-function fetchForOthers(tls: ServerTls | undefined): typeof fetch {
-  return tls !== undefined && isOwnAuthority(tls) ? fetchWith({ ca: tls.ca }) : (url, init) => fetch(url, init);
 }
 
 function isForSockets({ headers }: IncomingMessage): boolean {

@@ -26,7 +26,7 @@ const SETTINGS: readonly Setting[] = [
   },
   {
     key: "others",
-    help: "HTTP addresses of members for clients and the console, if they differ from those that the members announce",
+    help: "HTTP addresses of members for clients, if they differ from those that the members announce",
     ...MEMBER_ADDRESSES,
     listsServers: true,
   },

@@ -396,7 +396,7 @@ const clusterEvent: z.ZodType<ClusterEvent> = z.union([
   z.strictObject({ time: whole, kind: z.literal("level"), level: whole }),
 ]);
 
-const figuresReport: z.ZodType<FiguresReport> = z.strictObject({
+const figuresReport = z.strictObject({
   member: z.string(),
   version: z.exactOptional(z.string()),
   freeBytes: z.exactOptional(z.number()),
@@ -422,6 +422,12 @@ const figuresReport: z.ZodType<FiguresReport> = z.strictObject({
     logBytes: column,
     keys: column,
   }),
+});
+
+/** A member with a newer release may send further fields. They are removed. */
+export const memberFigures: z.ZodType<FiguresReport> = z.object({
+  ...figuresReport.shape,
+  samples: z.object(figuresReport.shape.samples.shape),
 });
 
 const clusterReport: z.ZodType<ClusterReport> = z.strictObject({

@@ -4,9 +4,10 @@ import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 import type { ClusterReport } from "@quorate/client/api";
 import { atScale, waitUntil } from "@quorate/test-kit";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { buildConsole } from "../../../scripts/console.mjs";
+import { MemberFigures } from "../src/member-figures.ts";
 import { ROUTES } from "../src/routes.ts";
 import { type OpenServer, openServer, type Response } from "./open-server.ts";
 import { watch } from "./watch-stream.ts";
@@ -121,29 +122,36 @@ describe("the console", () => {
       expect((await fetch(path)).status, path).toBe(404);
   });
 
-  it("shows the figures of replicas that answer, and why others do not", async () => {
-    const other = await openServer({ name: "solo-2" });
-    const stopped = await openServer({ name: "solo-3" });
-    await stopped.server.close();
-    const { fetch } = await openServer({
-      members: 4,
-      others: new Map([
-        ["solo-2", { host: "127.0.0.1", port: other.port }],
-        ["solo-3", { host: "127.0.0.1", port: stopped.port }],
-      ]),
-    });
-    const { replicas } = (await fetch("/v1/cluster")).json;
-    const shown = replicas.map(({ name, figures, problem }: ClusterReport["replicas"][number]) => [
-      name,
-      figures?.member,
-      problem,
-    ]);
-    expect(shown).toEqual([
+  it("shows only the valid figures of members, and why others have none", async () => {
+    const { fetch, replica } = await openServer({ members: 5 });
+    const own = (await fetch("/v1/figures")).json;
+    const answers = [{ ...own, member: "solo-2", later: 1 }, { ...own, samples: [[{}]] }, undefined];
+    vi.spyOn(replica.peers, "linked", "get").mockReturnValue([1, 2, 3]);
+    vi.spyOn(replica.peers, "request").mockImplementation(async (_, member) => answers[member - 1]);
+    const { replicas }: ClusterReport = (await fetch("/v1/cluster")).json;
+    expect(replicas.map(({ name, figures, problem }) => [name, figures?.member, problem])).toEqual([
       ["solo-1", "solo-1", null],
       ["solo-2", "solo-2", null],
-      ["solo-3", undefined, "it does not run"],
-      ["solo-4", undefined, "no address in http.others"],
+      ["solo-3", undefined, "it sends no figures"],
+      ["solo-4", undefined, "it sends no figures"],
+      ["solo-5", undefined, "it has no link to this replica"],
     ]);
+    expect(replicas[1]!.figures).toEqual({ ...own, member: "solo-2" });
+  });
+
+  it("puts one question on a link at a time, for all waiting clients", async () => {
+    const { peers } = (await openServer()).replica;
+    const answers: ((answer: unknown) => void)[] = [];
+    const request = vi.spyOn(peers, "request").mockImplementation(() => new Promise((done) => answers.push(done)));
+    const figures = new MemberFigures(peers, { figures: () => undefined });
+    const first = figures.of(1, 50);
+    await waitUntil(() => answers.length === 1);
+    const later = [70, 30, 90].map((after) => figures.of(1, after));
+    answers[0]!(undefined);
+    await waitUntil(() => answers.length === 2);
+    answers[1]!(undefined);
+    await Promise.all([first, ...later]);
+    expect(request.mock.calls.map(([, , after]) => after)).toEqual([50, 30]);
   });
 });
 

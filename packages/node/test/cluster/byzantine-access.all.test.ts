@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cmd, connect } from "@quorate/client";
-import type { MembersReport } from "@quorate/client/api";
+import type { ClusterReport, MembersReport } from "@quorate/client/api";
 import { generateUserKey, importUserKey, keyUser } from "@quorate/client/keys";
 import type { Command } from "@quorate/core";
 import { bytesOf, printReply } from "@quorate/machine";
@@ -245,7 +245,8 @@ it("the commands of the page work, a key user changes the members by a vote, and
     const authorization = `Basic ${btoa(`shop:${/PASSWORD (\w+)/.exec(PAGE)![1]}`)}`;
     return await (await fetch(urls[0] + path, { headers: { authorization } })).text();
   };
-  expect((await asShop("/v1/cluster")).match(/a password stays at this replica/g)).toHaveLength(3);
+  const { replicas } = JSON.parse(await asShop("/v1/cluster")) as ClusterReport;
+  expect(replicas.map(({ figures }) => figures?.member)).toEqual(["r1", "r2", "r3", "r4"]);
   expect(await asShop("/metrics")).toMatch(/^quorate_guarded\S* 1$/m);
   const { tokenKey, vote } = JSON.parse(await quorate(["member", "add", "r5", "--force", "--json"]));
   expect(await quorate(["vote", "show", String(vote)])).toContain(`MEMBER.INVITE r5 ${tokenKey}`);
