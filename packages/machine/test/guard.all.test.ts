@@ -228,6 +228,56 @@ describe("a signed command", () => {
   });
 });
 
+describe("an operator", () => {
+  const [OPERATORS, OPERATOR_KEY] = ["system:operators", 103];
+  /** The first operator signs the ballots, and the second one the commands. */
+  function open() {
+    const operators = { keys: [OPERATOR, hex(OPERATOR_KEY)], threshold: 1 };
+    const members = new Members({ ...GUARDED, operators }, { config: { sessionsMax: 1 } });
+    const run = (line: string, key = OPERATOR_KEY): string =>
+      members.log(R1, encodeCommand(members.signed(OPERATORS, key, line)));
+    const vote = (line: string): string => {
+      expect(run(`VOTE.OPEN ${OPERATORS} s 60000 THRESHOLD 1 THEN ${splitLine(line).length} ${line}`)).toBe(
+        "(integer) 1",
+      );
+      return run(operator.ballot(members, 1, "yes"));
+    };
+    return { members, run, vote };
+  }
+
+  it("replaces a stolen key after the thief has disabled all users and filled the limits", () => {
+    const { members, run, vote } = open();
+    const others = ["app", "ann", "eve"].map((name) => `USER.SET ${name} OFF`);
+    for (const line of [...others, "SESSION.OPEN", "SET a 1", "STEPS.SET 20000", "EVICTION.SET 1 noeviction"])
+      expect(members.admin(line)).not.toContain("error");
+    for (const line of [`USER.SET ${OPERATORS} OFF`, `USER.RULES ${OPERATORS} off`])
+      expect(members.admin(line)).toContain("error");
+    expect(members.admin(`USER.DROP ${OPERATORS}`)).toBe("(integer) 0");
+    expect(run("SESSION.OPEN")).not.toContain("error");
+    expect(vote(`USER.SET admin NOKEYS KEY ${hex(APP_KEY)}`)).toBe("approved");
+    expect(members.admin("USER.LIST")).toContain("NOPERM");
+  });
+
+  it("does nothing but vote, and only with a present key of the panel", () => {
+    const { members, run, vote } = open();
+    const opening = `VOTE.OPEN ${OPERATORS} s 60000`;
+    members.admin("PANEL.SET p VOTERS app");
+    for (const line of [
+      "GET a",
+      "USER.LIST",
+      "VOTE.OPEN p s 60000",
+      `${opening} ELSE 1 FLUSHALL`,
+      `${opening} THEN 1 FLUSHALL`,
+    ])
+      expect(run(line), line).toContain("NOPERM");
+    expect([members.by(EVIL, OPERATORS, opening), run(opening, ADMIN_KEY)]).toEqual(
+      Array(2).fill(expect.stringContaining("NOPERM")),
+    );
+    expect(vote(`PANEL.SET ${OPERATORS} VOTERS ${operator.voter}`)).toBe("approved");
+    expect(run(opening)).toContain("NOPERM");
+  });
+});
+
 describe("a binding", () => {
   it("passes to a successor of the same name, and not to a later member of that name", () => {
     const driver = new Members();

@@ -48,7 +48,7 @@ class RequestSigner {
   #lastTime = 0;
 
   constructor(options: KeyUserOptions) {
-    if (!/^[\w.@-]{1,64}$/.test(options.user)) throw new QuorateError("USAGE", "a key needs the name of its user");
+    if (!/^[\w.:@-]{1,64}$/.test(options.user)) throw new QuorateError("USAGE", "a key needs the name of its user");
     this.#options = options;
     this.#fetch = (...args) => (options.fetch ?? globalThis.fetch)(...args);
   }

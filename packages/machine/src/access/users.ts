@@ -10,8 +10,8 @@ import { endOf } from "../base/layout.ts";
 import { packList, Unpacker, varint } from "../base/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { Permissions } from "./permissions.ts";
-import { DROPPED } from "./principals.ts";
-import { rulesOf, selectorOf } from "./rules.ts";
+import { DROPPED, OPERATOR } from "./principals.ts";
+import { NOTHING, rulesOf, selectorOf } from "./rules.ts";
 import type { User } from "./user.ts";
 import { CLOSED, DEFAULT_USER } from "./user-rules.ts";
 
@@ -29,6 +29,23 @@ const REVOKED = "av";
 const NAMES_END = endOf(NAMES);
 
 const NO_PERMISSIONS = new Permissions({ ...CLOSED, name: DROPPED, stepsMax: 0, tenant: 0 });
+
+/** The commands of `quorate vote`. The rule for VOTE.OPEN names the panel. */
+const OPERATOR_COMMANDS = [
+  `vote.open|${OPERATOR}`,
+  ..."vote.ballots vote.cast vote.get vote.list vote.result vote.wait".split(" "),
+  ..."session.close session.keep session.key session.open session.outcome session.resolve".split(" "),
+];
+
+export const OPERATOR_USER: User = {
+  ...CLOSED,
+  name: OPERATOR,
+  enabled: true,
+  selectors: [{ ...NOTHING, commands: ["-@all", ...OPERATOR_COMMANDS.map((name) => `+${name}`)] }],
+  stepsMax: 0,
+  tenant: 0,
+};
+const OPERATOR_PERMISSIONS = new Permissions(OPERATOR_USER);
 
 interface Decoded {
   readonly key: ByteString;
@@ -62,7 +79,9 @@ export class Users {
    * budget with every user.
    */
   permissionsOf(name: string): Permissions | undefined {
-    return this.#decode(name)?.permissions ?? (this.#batch.peek(REVISION) === undefined ? undefined : NO_PERMISSIONS);
+    const stored = this.#decode(name)?.permissions;
+    if (stored !== undefined || this.#batch.peek(REVISION) === undefined) return stored;
+    return name === OPERATOR ? OPERATOR_PERMISSIONS : NO_PERMISSIONS;
   }
 
   get isOpenBesideOthers(): boolean {
@@ -87,6 +106,11 @@ export class Users {
   /** Call it before the change of the user is written. */
   revoke(name: ByteString): void {
     this.#batch.put(REVOKED + name, varint(this.revision + 1));
+  }
+
+  /** Makes servers read the users again, after a change outside of their records. A cluster without users stays one. */
+  touch(): void {
+    if (this.revision > 0) this.#changed();
   }
 
   idOf(name: string): number | undefined {

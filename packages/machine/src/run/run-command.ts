@@ -1,4 +1,5 @@
 // The limits of each command, also of a nested one: the sizes of its words, `maxmemory`, and the quotas of a tenant.
+import { OPERATOR } from "../access/principals.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { keysOf } from "../base/command.ts";
 import { isTenant } from "../base/database-names.ts";
@@ -24,6 +25,7 @@ export function runWithinLimits(context: Context, command: BuiltInCommand, words
     command.flags.includes("grows") &&
     command.runsScript !== true &&
     !context.mayExceedMemory &&
+    context.user !== OPERATOR &&
     command.onlyRemoves?.(words.slice(1)) !== true &&
     command.ignoresMemoryLimit?.(words.slice(1)) !== true
   )

@@ -289,6 +289,22 @@ it("the operators replace the lost key of the administrator, as a password user 
   expect(await asShop("cast", id, "yes", "--key", keyFile, "--trust-replica")).toBe("approved");
 });
 
+it("the operators replace a stolen key without a user, with the commands of the page", async () => {
+  const { admin, app, cluster, keyFile, quorate } = await open();
+  for (const user of ["app", "shop", "eve"]) expect(await quorate(["call", "USER.SET", user, "OFF"])).toBe("OK");
+  expect(await quorate(["call", "USER.SET", "admin", "NOKEYS", "KEY", app.publicKey])).toBe("OK");
+  const env = { QUORATE_USER: /QUORATE_USER=(\S+)/.exec(PAGE)![1]!, QUORATE_USER_KEY: keyFile };
+  let printed = "";
+  for (const [, line] of PAGE.matchAll(/^quorate (vote .*)$/gm)) {
+    const filled = line!.replace("NEW-PUBLIC-KEY", admin.publicKey).replace(" ID ", ` ${printed} `);
+    printed = await quorate(splitLine(filled.replace("operator.key", keyFile)), env);
+  }
+  expect(printed).toBe("approved");
+  await tryCall(cluster.replica(0), ["DBSIZE"]);
+  expect(await quorate(["call", "USER.GUARDED"])).toBe("(integer) 1");
+  expect(await quorate(["call", "GET", "a"], env)).toContain("NOPERM");
+});
+
 it("a read of a key user works while the blocking command of another client is in the log", async () => {
   const { app, cluster } = await open();
   const replica = cluster.replica(0);

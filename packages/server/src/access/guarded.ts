@@ -47,7 +47,7 @@ export function signInRefusal(replica: ReplicaApi, user: string): string | undef
  * has seen it. So in a guarded cluster, it must allow nothing but reads.
  */
 export function userOfSignIn(replica: ReplicaApi, credentials: string): string | undefined {
-  const [, user = "", expiry = "", hex = ""] = /^([\w.@-]{1,64}):(\d{1,15}):([0-9a-f]+)$/.exec(credentials) ?? [];
+  const [, user = "", expiry = "", hex = ""] = /^([\w.:@-]{1,64}):(\d{1,15}):([0-9a-f]+)$/.exec(credentials) ?? [];
   if (hex.length !== 2 * SIGNATURE_BYTES) return undefined;
   const leftMs = Number(expiry) - replica.unixTime();
   if (leftMs < 0 || leftMs > SIGN_IN_MS_MAX)

@@ -1,7 +1,7 @@
 // Session commands. Numbered commands of a session are applied at most once.
 
 import { isWeakKey, PUBLIC_KEY_BYTES } from "@quorate/core";
-import { SYSTEM, userNameOf } from "../../access/principals.ts";
+import { OPERATOR, SYSTEM, userNameOf } from "../../access/principals.ts";
 import { afterArgument, LISTED_MAX, rangedInteger, word } from "../../base/arguments.ts";
 import { type ByteString, bytesOf, utf8 } from "../../base/byte-string.ts";
 import { NO_KEYS } from "../../base/command.ts";
@@ -173,7 +173,9 @@ export const sessionCommands: BuiltInFamily = {
           else if (word(args[at]) === "key") key = keyArgument(value);
           else throw syntaxError();
         }
-        if (context.meta.sessionCount >= config.sessionsMax) throw errors.tooManySessions(config.sessionsMax);
+        // A thief of an administrator's key can fill the limit of the cluster.
+        if (user !== OPERATOR && context.meta.sessionCount >= config.sessionsMax)
+          throw errors.tooManySessions(config.sessionsMax);
         if (
           user !== SYSTEM &&
           context.records(SESSIONS).usageOf(context.owners.idOf(user)).count >= config.sessionsPerUserMax

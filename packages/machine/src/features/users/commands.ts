@@ -1,10 +1,11 @@
 // User commands.
 
 import { mayChangeUsers } from "../../access/permissions.ts";
+import { OPERATOR } from "../../access/principals.ts";
 import { EVERYTHING, isRule, RULE_STEPS, rulesOf } from "../../access/rules.ts";
 import { isPasswordHash } from "../../access/user.ts";
 import { CLOSED, DEFAULT_USER, OPEN, withRules } from "../../access/user-rules.ts";
-import { type StoredUser, USER_NAME } from "../../access/users.ts";
+import { OPERATOR_USER, type StoredUser, USER_NAME } from "../../access/users.ts";
 import { accessErrors } from "../../base/access-errors.ts";
 import { word } from "../../base/arguments.ts";
 import type { ByteString } from "../../base/byte-string.ts";
@@ -285,7 +286,7 @@ export const userCommands: BuiltInFamily = {
       ],
       rules: { alias: "acl|getuser" },
       run(context, [name]) {
-        const user = context.users.read(name!);
+        const user = name === OPERATOR ? OPERATOR_USER : context.users.read(name!);
         if (user === undefined) return NULL;
         const lists = (["passwords", "tokens"] as const).map(
           (field) => [bulk(field), array(user[field].map(bulk))] as const,

@@ -5,6 +5,7 @@
 
 import { fromHex, isWeakKey } from "@quorate/core";
 import { type Owner, packOwner, unpackOwner } from "../../access/owners.ts";
+import { OPERATOR } from "../../access/principals.ts";
 import { USER_NAME } from "../../access/users.ts";
 import { NO_USER, type OwnerId } from "../../accounts/usage.ts";
 import type { ByteString } from "../../base/byte-string.ts";
@@ -93,6 +94,7 @@ export function writePanel(context: KernelContext, panel: Omit<Panel, "revision"
   const revision = addTo(context, counterKey("revision"), 1);
   context.records(PANELS).put(panel.name, packPanel({ ...panel, revision }), panel.owner.id);
   addTo(context, counterKey("panels"), 1);
+  if (isSystemPanel(panel.name)) setOperatorKeys(context, votersOf(context, panel.roster));
   return revision;
 }
 
@@ -100,6 +102,12 @@ export function removePanel(context: KernelContext, { name, roster }: Panel): vo
   context.records(PANELS).delete(name);
   addTo(context, counterKey("panels"), -1);
   releaseRoster(context, roster);
+  if (isSystemPanel(name)) setOperatorKeys(context, []);
+}
+
+function setOperatorKeys({ guard, users }: KernelContext, voters: readonly Voter[]): void {
+  guard.setTrust(OPERATOR, { keys: voters.map(({ name }) => name.slice("key:".length)), bindings: [] });
+  users.touch();
 }
 
 export function createRoster(context: KernelContext, voters: readonly Voter[], owner: OwnerId): Roster {

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { parse } from "node:path";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { keyUser } from "@quorate/client/keys";
+import { OPERATORS_PANEL } from "@quorate/core";
 import { CommandError, textOf, USER_NAME, utf8 } from "@quorate/machine";
 import { hashPassword, hashSecrets, sealRules } from "@quorate/server";
 import { UsageError } from "./exit-code.ts";
@@ -33,7 +34,8 @@ export function keyUserOf(options: UserKeyOptions, env: Context["env"]): { user:
   // Beside a key in the environment, the user of the environment belongs to that key.
   const isOtherKey = path !== (env["QUORATE_USER_KEY"] || path);
   const user = options.user ?? ((!isOtherKey && env["QUORATE_USER"]) || parse(path).name);
-  if (!USER_NAME.test(user)) throw new UsageError(`${JSON.stringify(user)} is no user name; give --user`);
+  if (!USER_NAME.test(user) && user !== OPERATORS_PANEL)
+    throw new UsageError(`${JSON.stringify(user)} is no user name; give --user`);
   return { user, path };
 }
 
