@@ -40,3 +40,13 @@ it("an administrator does not end a vote of the operators by dropping its opener
   driver.passDeadlines(100);
   expect(driver.cli(operator.ballot(driver, 1, "yes"))).toBe("approved");
 });
+
+it("only the opener, administrators and operators see the hashes in a vote of the operators", () => {
+  const driver = withUsers({ cluster: { ...clusterOf(5), operators: cluster.operators } });
+  const [password, token] = ["scrypt$15$8$1$bWFyaw$bWFyaw", "7".repeat(64)];
+  const changes = `6 USER.SET cy hash ${password} TOKENHASH ${token} 3 USER.RULES cy #${token}`;
+  expect(driver.as("ann", `${OPEN} THEN ${changes}`)).toBe("(integer) 1");
+  const hashesFor = (user: string): number => driver.as(user, "VOTE.GET 1").match(/bWFyaw"|7{64}/g)?.length ?? 0;
+  expect(["ann", "root", OPERATORS_PANEL, "bob"].map(hashesFor)).toEqual([3, 3, 3, 0]);
+  expect(driver.as("bob", "VOTE.GET 1")).toContain("USER.RULES");
+});

@@ -1,11 +1,11 @@
 // Votes and panels as replies. They depend only on the state, so a client can compare the replies of several replicas.
 
-import { userNameOf } from "../../access/principals.ts";
+import { OPERATOR, userNameOf } from "../../access/principals.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import type { Arguments } from "../../base/command.ts";
 import { array, bulk, bulkOrNull, integer, NULL, type Reply } from "../../base/reply.ts";
 import type { KernelContext } from "../../run/kernel-context.ts";
-import { type Panel, votersOf } from "./panels.ts";
+import { isSystemPanel, type Panel, votersOf } from "./panels.ts";
 import { type Poll, readBallot, readDigest, readMotion, readOutcome, readSubject } from "./polls.ts";
 
 type Fields = Readonly<Record<string, Reply>>;
@@ -16,7 +16,18 @@ const mapOf = (fields: Fields): Reply => ({
 });
 
 const wordsOf = (words: readonly ByteString[] = []): Reply => array(words.map(bulk));
-const commandsOf = (commands: readonly Arguments[]): Reply => array(commands.map((words) => wordsOf(words)));
+
+/** The options of USER.SET that a hash follows, and the rules of USER.RULES that contain one. */
+const [BEFORE_HASH, WITH_HASH] = [/^(?:hash|tokenhash|revoke)$/i, /^[#!]/];
+
+/** It looks only at the words, because the command may be invalid, or inside a transaction. */
+const withoutHashes = (words: Arguments): Arguments =>
+  words.map((word, at) => (WITH_HASH.test(word) || BEFORE_HASH.test(words[at - 1] ?? "") ? "(hidden)" : word));
+
+/** Only a vote of the operators can change users. A voter needs all its words to sign a ballot. */
+function maySeeHashes({ access, owners, user }: KernelContext, { opener, panel }: Poll): boolean {
+  return !isSystemPanel(panel) || user === OPERATOR || owners.is(opener, user) || access.isAdministrator;
+}
 
 function summaryOf(context: KernelContext, poll: Poll): Fields {
   const { aheadMs } = context;
@@ -39,6 +50,9 @@ export const summaryReply = (context: KernelContext, poll: Poll): Reply => mapOf
 export function pollReply(context: KernelContext, poll: Poll): Reply {
   const { database, onApproval, onRejection } = readMotion(context, poll.id);
   const { result, failure } = readOutcome(context, poll.id);
+  const isWhole = maySeeHashes(context, poll);
+  const commandsOf = (commands: readonly Arguments[]): Reply =>
+    array(commands.map((words) => wordsOf(isWhole ? words : withoutHashes(words))));
   return mapOf({
     ...summaryOf(context, poll),
     result: bulkOrNull(result),
