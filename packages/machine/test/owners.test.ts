@@ -41,6 +41,18 @@ describe("the work of an anonymous client", () => {
     expect(driver.cli("FEED.INFO all")).toContain("permission");
   });
 
+  it("loses its permissions with the user default if it enters the log after the first user", () => {
+    const driver = new VoteDriver();
+    driver.cli(`USER.RULES root on #${"1".repeat(64)} ~* &* +@all`);
+    const stamp = { usersRevision: 0, isConfirmed: false };
+    expect(driver.apply([encoded(["TIMER.SET", "job", "10", "SET", "timed", "1"], { stamp })]).map(printReply)).toEqual(
+      ["OK"],
+    );
+    expect(driver.as("root", "USER.RULES default off")).toBe("OK");
+    driver.pass(10);
+    expect(driver.cli("GET timed")).toBe("(nil)");
+  });
+
   it("has the permissions of the user default while the cluster stays open", () => {
     const driver = new VoteDriver();
     for (const line of ["TIMER.SET a 10 SET a 1", "TIMER.SET b 20 SET b 1", "USER.RULES root on nopass +@all ~*"])

@@ -1,5 +1,7 @@
 // Runs a command of a block only if its sign-in still holds, and the author may speak for its user. A signed command counts once.
 
+import { SYSTEM } from "../../access/principals.ts";
+import { DEFAULT_USER } from "../../access/user-rules.ts";
 import { accessErrors } from "../../base/access-errors.ts";
 import type { Runner } from "../../run/runner.ts";
 import type { Stage } from "../../run/work.ts";
@@ -17,10 +19,14 @@ export const admission: Stage<Runner> = (work, context, next) => {
       : "unsigned";
   if (typeof verdict !== "string") return { kind: "done", reply: verdict };
   // A signature proves the user by itself. Another member could also remove the stamp from a signed command.
-  if (verdict === "unsigned")
-    return stamp === undefined || context.guard.holdsSignIn(work.user, stamp)
-      ? next(work)
-      : { kind: "done", reply: accessErrors.signInOutdated.reply() };
+  if (verdict === "unsigned") {
+    if (stamp === undefined) return next(work);
+    if (!context.guard.holdsSignIn(work.user, stamp))
+      return { kind: "done", reply: accessErrors.signInOutdated.reply() };
+    // The cluster got its first user while the command waited. Without a user, its stored work would keep all permissions.
+    const isNowDefault = work.user === SYSTEM && context.users.revision > stamp.usersRevision;
+    return next(isNowDefault ? context.become({ ...work, user: DEFAULT_USER }) : work);
+  }
   // The author states the timestamp. It must not prolong the deadlines that the user has signed.
   const start = Math.max(context.time, Math.min(work.start, logged.command.notAfter));
   const outcome = next(context.become({ ...work, start, now: start, logged: { ...logged, isSignedByUser: true } }));
