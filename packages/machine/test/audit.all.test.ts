@@ -72,7 +72,7 @@ describe("the audit log", () => {
     pass(driver, 10);
     runAs(driver, "root", "VOTE.OPEN ops rule 1000 THEN 3 AUDIT.RULE ADD é*");
     runAs(driver, "ann", "VOTE.CAST 1 ann yes");
-    runAs(driver, "root", "VOTE.OPEN ops voters 1000 THEN 5 PANEL.SET ops VOTERS ann bob");
+    runAs(driver, "root", "VOTE.OPEN ops voters 1000 THEN 5 PANEL.SET ops VOTERS ann root");
     runAs(driver, "ann", "VOTE.CAST 2 ann yes");
     const key = "03".repeat(32);
     expect(summaries(driver, "admin")).toEqual([
@@ -84,7 +84,7 @@ describe("the audit log", () => {
       `- cluster 0 MEMBERS - member r3 stake 1 key ${key} + member r3 stake 2 key ${key} ok`,
       "root timer 0 EVICTION.SET 0 noeviction ok",
       "root vote 0 AUDIT.RULE ADD é* ok",
-      "root vote 0 PANEL.SET ops VOTERS ann bob ok",
+      "root vote 0 PANEL.SET ops VOTERS ann root ok",
     ]);
     expect(summaries(driver, "refused")).toContainEqual(expect.stringMatching(/^root script 0 EVICTION.SET 0 ERR/));
     const entries = entriesOf(driver, "admin");

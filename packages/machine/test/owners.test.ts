@@ -64,6 +64,19 @@ describe("the work of an anonymous client", () => {
   });
 });
 
+it("a user cannot list a name without a user in a panel, and a tenant no user outside of it", () => {
+  const driver = withUsers();
+  for (const line of ["TENANT.SET shop", "USER.SET clerk TENANT shop +@all"]) driver.cli(line);
+  expect(driver.as("root", "PANEL.SET ops VOTERS ann")).toBe("(integer) 1");
+  expect(driver.as("clerk", "PANEL.SET own VOTERS clerk")).toContain("(integer)");
+  for (const [user, line] of [
+    ["root", "PANEL.SET ops VOTERS ann zoe=2"],
+    ["root", "PANEL.GRANT ops 1 THRESHOLD ALL OPENER zoe +@dangerous"],
+    ["clerk", "PANEL.SET own VOTERS ann"],
+  ] as const)
+    expect(driver.as(user, line)).toMatch(/NOTFOUND the user '(zoe|ann)' does not exist/);
+});
+
 describe("a new user with the name of a dropped one", () => {
   it("gets neither the session, the timer nor the panel, also before later commits have removed them", () => {
     const driver = withUsers();

@@ -2,6 +2,7 @@
 import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { tenantPrefix } from "../src/index.ts";
+import { Key } from "./polls/fixtures.ts";
 
 /** The commands come from `ann` of the tenant `shop`. */
 function withTenant(quotas: string, options?: DriveOptions): Driver {
@@ -17,7 +18,7 @@ const sizeOf = (driver: Driver): number =>
 
 describe("a quota of bytes", () => {
   const QUOTA = 20_000;
-  const voters = Array.from({ length: 100 }, (_, at) => String(at).padStart(64, "v"));
+  const voters = Array.from({ length: 100 }, (_, at) => new Key(at).voter);
   const FILLINGS: Readonly<Record<string, (at: number) => readonly (readonly string[])[]>> = {
     panels: (at) => [["PANEL.SET", `p${at}`, "VOTERS", ...voters]],
     "the voters that votes keep": () => [

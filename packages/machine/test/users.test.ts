@@ -250,7 +250,7 @@ describe("a script that an administrator calls", () => {
   const counted = (line: string): string => `${line.split(" ").length} ${line}`;
   function asRoot(): Driver {
     const driver = new Driver();
-    driver.cli(ROOT);
+    for (const line of [ROOT, "USER.SET eve"]) driver.cli(line);
     driver.user = "root";
     driver.cli("PANEL.SET mine VOTERS root");
     return driver;

@@ -2,6 +2,7 @@
 import { commandTable, keysOf, type TableEntry } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { splitLine } from "@quorate/test-kit/driver";
+import { Key } from "../../../machine/test/polls/fixtures.ts";
 import { MODULES, World } from "./world.ts";
 
 export type Words = readonly string[];
@@ -17,9 +18,18 @@ export const COMMANDS = commandTable([redisModule, ...MODULES]);
 const entryOf = (words: Words): TableEntry | undefined => COMMANDS.get(words[0]!.toLowerCase());
 const runsInMachine = (command: TableEntry | undefined): boolean => command?.flags.includes("connection") === false;
 
+/** A user can list only existing users. So the last voter of an example becomes `eve`, and the others become keys. */
+function withKnownVoters(words: Words): Words {
+  const first = words[0] === "PANEL.SET" ? words.indexOf("VOTERS") + 1 : words.length;
+  const voterAt = (at: number): string => (at === words.length - 1 ? "eve" : new Key(at).voter);
+  return words.map((word, at) => (at < first ? word : word.replace(/^[^=]+/, voterAt(at))));
+}
+
 /** One for each line of an example that runs its own command. */
 export const EXAMPLES: readonly Example[] = [...COMMANDS.values()].filter(runsInMachine).flatMap((command) => {
-  const all = command.examples.map(({ run }) => splitLine(run)).filter((words) => runsInMachine(entryOf(words)));
+  const all = command.examples
+    .map(({ run }) => withKnownVoters(splitLine(run)))
+    .filter((words) => runsInMachine(entryOf(words)));
   return all.flatMap((words, at) => (entryOf(words) === command ? { command, lines: all.slice(0, at + 1) } : []));
 });
 

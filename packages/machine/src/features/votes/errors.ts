@@ -15,6 +15,7 @@ const WORDS = {
   tooManyPanels: "ERR a user may have {0} panels; remove one first",
   voterCount: "ERR a panel needs VOTERS and 1 to {0} voters",
   voterName: "ERR '{0}' is not a voter; give a user name, or key: and 64 hexadecimal digits in lower case",
+  unknownUser: "NOTFOUND the user '{0}' does not exist; create it before a panel lists it",
   voterTwice: "ERR the voter '{0}' is named twice",
   voterWeight: "ERR a weight must be an integer from 1 to {0}",
   threshold: "ERR a threshold must be MAJORITY, TWOTHIRDS, ALL or a weight from 1 to {0}",

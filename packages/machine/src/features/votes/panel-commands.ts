@@ -1,5 +1,6 @@
 // Panel commands.
 
+import { SYSTEM } from "../../access/principals.ts";
 import { NOTHING, RULE_STEPS, withRule } from "../../access/rules.ts";
 import { USER_NAME } from "../../access/users.ts";
 import { NO_USER } from "../../accounts/usage.ts";
@@ -51,6 +52,17 @@ function checkNewPanel(context: KernelContext, name: ByteString): void {
     throw pollErrors.tooManyPanels(config.panelsPerUserMax);
 }
 
+/** A name without a user would count for each later user of that name. A tenant learns nothing about the users of others. */
+function checkUsersExist({ owners, user, users }: KernelContext, names: readonly ByteString[]): void {
+  // Work without a user casts the ballots of any name.
+  if (user === SYSTEM || users.revision === 0) return;
+  const tenant = users.tenantOf(user);
+  const isKnown = (name: ByteString): boolean =>
+    owners.idOf(name) !== NO_USER && (tenant === 0 || users.tenantOf(name) === tenant);
+  const unknown = names.find((name) => USER_NAME.test(name) && !isKnown(name));
+  if (unknown !== undefined) throw pollErrors.unknownUser(unknown);
+}
+
 function setPanel(context: KernelContext, [name = "", ...args]: Arguments): number {
   const { user } = context;
   const hasSelf = word(args[0]) === "self";
@@ -61,12 +73,18 @@ function setPanel(context: KernelContext, [name = "", ...args]: Arguments): numb
   else checkMayChange(context, before);
   // A Byzantine member can vote as any user.
   if (isSystemPanel(name) && !voters.every((voter) => voter.startsWith("key:"))) throw pollErrors.systemPanelVoters();
+  const weighted = voters.map(voterArgument);
+  const roster = createRoster(context, weighted, isSystemPanel(name) ? NO_USER : context.owners.idOf(user));
+  checkUsersExist(
+    context,
+    weighted.map((voter) => voter.name),
+  );
   return writePanel(context, {
     name,
     owner: before?.owner ?? context.owners.of(user),
     self: hasSelf ? thresholdArgument(args[1]!) : before?.self,
     grant: before?.grant,
-    ...createRoster(context, voters.map(voterArgument), isSystemPanel(name) ? NO_USER : context.owners.idOf(user)),
+    ...roster,
   });
 }
 
@@ -179,6 +197,10 @@ export const panelCommands: BuiltInFamily = {
         const panel = existingPanel(context, name!);
         checkMayGrant(context, panel);
         checkMayGivePermissions(context);
+        checkUsersExist(
+          context,
+          grant.openers.map((opener) => opener.name),
+        );
         if (integerArgument(revision!) !== panel.revision) throw pollErrors.panelRevision(panel.revision);
         return integer(writePanel(context, { ...panel, grant }));
       },
