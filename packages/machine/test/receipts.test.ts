@@ -42,6 +42,20 @@ describe("the hash chain", () => {
     expect(driver.cli("RECEIPT.ENTRY 4")).toBe("(nil)");
   });
 
+  it.runIf(atScale("all"))("drops the entries of a user that fills the room, and keeps those of others", () => {
+    const driver = open();
+    for (const name of ["root", "eve"]) driver.cli(`USER.SET ${name} HASH ${HASH} +@all`);
+    const write = (user: string, count: number): void => {
+      driver.user = user;
+      for (let at = 0; at < count; at++) driver.run("RECEIPT.RUN", "x".repeat(262_000), "PING");
+    };
+    write("root", 1);
+    write("eve", 260);
+    write("root", 2);
+    const { chain } = driver.machine;
+    expect([1, 2, 8, 9, 263].filter((number) => chain.link(number) !== undefined)).toEqual([1, 9, 263]);
+  });
+
   it("shows an entry to its user and to administrators, and gives no further permission", () => {
     const driver = open();
     driver.cli(`USER.SET root HASH ${HASH} +@all`);

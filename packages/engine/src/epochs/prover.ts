@@ -84,7 +84,8 @@ export class Prover {
     }
     if (this.#certified === undefined || !covers(this.#certified.length, entry)) return false;
     const { epoch, length, signatures } = this.#certified;
-    const leaves = Array.from({ length: length - entry }, (_, at) => chain.link(entry + 1 + at)!.leaf);
+    const leaves = Array.from({ length: length - entry }, (_, at) => chain.link(entry + 1 + at)?.leaf);
+    if (!leaves.every((leaf) => leaf !== undefined)) return false;
     answer({ previous: link.previous, leaves, epoch, signatures, ends: epochs.from(fromEpoch) });
     return true;
   }
@@ -97,7 +98,9 @@ export class Prover {
       this.#pending = undefined;
     if (oldest === undefined) return false;
     if (this.#pending === undefined) {
-      const last = Math.min(chain().length, oldest.entry + RECEIPT_LINKS_MAX);
+      // A proof has each leaf up to the head, and the state may have removed a later entry of another user.
+      let last = oldest.entry;
+      while (covers(last + 1, oldest.entry) && chain().link(last + 1) !== undefined) last++;
       const collection = new Collection(this.#ports, { topic: "chain", first: 0, last }, this.statement(last)!);
       this.#pending = { epoch: epochs.epoch.epoch, collection, askAt: now };
     }

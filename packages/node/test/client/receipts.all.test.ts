@@ -17,6 +17,7 @@ import {
   toHex,
 } from "@quorate/core";
 import { createNodeCrypto, makeKeyPair } from "@quorate/replica";
+import { tokenHash, tryCall } from "@quorate/server";
 import { atEnd } from "@quorate/test-kit";
 import { type ClusterOptions, startCluster } from "@quorate/test-kit/cluster";
 import fc from "fast-check";
@@ -25,6 +26,7 @@ import { bundleReceipts } from "../../../client/test/browser/bundle.ts";
 import { newGenesis, printGenesis } from "../../src/config/genesis-file.ts";
 import { consoleExamples, outputPattern } from "../cli/console-examples.ts";
 import { run } from "../cli/run.ts";
+import { openRealCluster } from "./real-cluster.ts";
 
 const { cmd, connect } = quorate;
 const { createVerifier, receiptsOf } = light;
@@ -223,4 +225,16 @@ describe("docs/receipts.md", () => {
       expect(text.trim(), line).toMatch(outputPattern(output));
     }
   });
+});
+
+it("a replica proves a receipt after the state has removed the entries that followed it", async () => {
+  const users = ["root", "eve"].map((name) => [name, "TOKENHASH", tokenHash(name.repeat(11)), "+@all"]);
+  const replica = (await openRealCluster({ replicas: 1, durability: "memory", users })).replica(0);
+  const write = (user: string, tag: string) => tryCall(replica, ["RECEIPT.RUN", tag, "PING"], { user });
+  await write("root", "first");
+  await write("root", "second");
+  for (let count = 0; count < 260; count++) await write("eve", "x".repeat(262_000));
+  const proofs = [];
+  for (const number of [100, 1, 3]) proofs.push(await replica.prove(number, 0));
+  expect(proofs.map((proof) => proof?.leaves.length)).toEqual([162, 1, undefined]);
 });

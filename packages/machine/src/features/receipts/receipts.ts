@@ -1,24 +1,33 @@
-// The hash chain of the commands that have asked for a receipt. The state keeps its newest entries.
+// The hash chain of the commands that have asked for a receipt. The state keeps its newest entries. If one user has much of the
+// room, that user's entries go first, so the kept entries can have gaps.
 //
-//   b            numbers of the first and the last entry, and the weight of the entries between them
-//   l number     head before the entry, hash of the entry, head after it, its weight, and the id of its user
-//   e number     the entry
+//   b              number of the last entry, and the weight of the kept entries
+//   l number       head before the entry, hash of the entry, head after it, its weight, and the id of its user
+//   e number       the entry
+//   q user number  marks a kept entry of the user
+//   u user         the weight of the user's entries
+//   h user         marks a user with more than its share
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import { CHAIN_HASH_BYTES, type Chain, type ChainLink, headInput, leafInput } from "@quorate/core";
 import type { Records } from "../../accounts/records.ts";
 import { type ByteString, byteString, bytesOf } from "../../base/byte-string.ts";
-import { Unpacker, u48, varint } from "../../base/packing.ts";
+import { endOf } from "../../base/layout.ts";
+import { readU48, Unpacker, u48, varint } from "../../base/packing.ts";
 import type { KernelContext } from "../../run/kernel-context.ts";
 
 const BOUNDS_KEY = "b";
-const linkKey = (number: number): ByteString => `l${u48(number)}`;
+const [LINKS, HEAVY_USERS] = ["l", "h"];
+const queueOf = (userId: number): ByteString => `q${u48(userId)}`;
+const linkKey = (number: number): ByteString => LINKS + u48(number);
 const entryKey = (number: number): ByteString => `e${u48(number)}`;
 
 export const ENTRY_BYTES_MAX: number = 256 * 1024;
 /** A short entry counts so much. So a new entry displaces at most 256 old ones. */
 const WEIGHT_MIN = 1024;
 const WEIGHT_MAX = 64 * 1024 * 1024;
+/** A user can have more while there is room. */
+const USER_SHARE = WEIGHT_MAX / 4;
 
 export class Receipts implements Chain {
   readonly #records: Records;
@@ -27,11 +36,11 @@ export class Receipts implements Chain {
     this.#records = context.records({ name: "receipts" });
   }
 
-  get #bounds(): { first: number; last: number; weight: number } {
+  get #bounds(): { last: number; weight: number } {
     const record = this.#records.peek(BOUNDS_KEY);
-    if (record === undefined) return { first: 1, last: 0, weight: 0 };
+    if (record === undefined) return { last: 0, weight: 0 };
     const from = new Unpacker(record);
-    return { first: from.varint(), last: from.varint(), weight: from.varint() };
+    return { last: from.varint(), weight: from.varint() };
   }
 
   get length(): number {
@@ -59,20 +68,47 @@ export class Receipts implements Chain {
   /** The entry must begin with the number `length + 1`. */
   append(entry: ByteString, userId: number): void {
     const records = this.#records;
-    let { first, last, weight } = this.#bounds;
+    let { last, weight } = this.#bounds;
     const previous = this.link(last)?.head ?? new Uint8Array(CHAIN_HASH_BYTES);
     const leaf = sha256(leafInput(bytesOf(entry)));
     const added = Math.max(WEIGHT_MIN, entry.length);
+    while (weight + added > WEIGHT_MAX) weight -= this.#removeOldest();
     records.put(
       linkKey(++last),
       [previous, leaf, sha256(headInput(previous, leaf))].map(byteString).join("") + varint(added) + varint(userId),
     );
     records.put(entryKey(last), entry);
-    for (weight += added; weight > WEIGHT_MAX; first++) {
-      weight -= new Unpacker(records.get(linkKey(first))!, 3 * CHAIN_HASH_BYTES).varint();
-      records.delete(linkKey(first));
-      records.delete(entryKey(first));
-    }
-    records.put(BOUNDS_KEY, varint(first) + varint(last) + varint(weight));
+    records.put(queueOf(userId) + u48(last), "");
+    this.#count(userId, added);
+    records.put(BOUNDS_KEY, varint(last) + varint(weight + added));
+  }
+
+  /** Removes the oldest entry of a user with more than its share, or else the oldest of all. Returns its weight. */
+  #removeOldest(): number {
+    const records = this.#records;
+    const heavy = this.#firstAfter(HEAVY_USERS);
+    const number = this.#firstAfter(heavy === undefined ? LINKS : queueOf(heavy))!;
+    const from = new Unpacker(records.get(linkKey(number))!, 3 * CHAIN_HASH_BYTES);
+    const [weight, userId] = [from.varint(), from.varint()];
+    for (const key of [linkKey(number), entryKey(number), queueOf(userId) + u48(number)]) records.delete(key);
+    this.#count(userId, -weight);
+    return weight;
+  }
+
+  /** The lowest number that follows this prefix in a key. */
+  #firstAfter(prefix: ByteString): number | undefined {
+    const [first] = this.#records.range({ from: prefix, to: endOf(prefix), limit: 1 });
+    return first && readU48(first[0], prefix.length);
+  }
+
+  #count(userId: number, added: number): void {
+    const records = this.#records;
+    const [key, mark] = [`u${u48(userId)}`, HEAVY_USERS + u48(userId)];
+    const before = new Unpacker(records.peek(key) ?? varint(0)).varint();
+    const after = before + added;
+    if (after === 0) records.delete(key);
+    else records.put(key, varint(after));
+    if (before <= USER_SHARE && after > USER_SHARE) records.put(mark, "");
+    if (before > USER_SHARE && after <= USER_SHARE) records.delete(mark);
   }
 }
