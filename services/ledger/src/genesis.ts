@@ -189,5 +189,8 @@ export function readSettings(json: unknown): LedgerSettings {
     throw new ConfigurationError("a ledger with importHash begins with exactly the state of its dump", [
       "omit allocations, stake and --standard-contracts",
     ]);
+  // A slash needs a true block with the number of the false one, and no block has a number below `firstBlock`.
+  if (data.stake !== undefined && data.firstBlock !== 0)
+    throw new ConfigurationError("a ledger with stake begins at block 0", ["omit firstBlock"]);
   return data.stake === undefined ? data : withContract(data, data.stake);
 }

@@ -451,3 +451,7 @@ it.each([
     words,
   );
 });
+
+it("a ledger with stake cannot begin at a later block, below which no false header could be slashed", () => {
+  expect(() => new StakeDriver({ settings: { firstBlock: 1000 } })).toThrow("begins at block 0");
+});
