@@ -246,6 +246,7 @@ export class Connection {
     }
     const pipeline = this.#pipeline;
     const { command, words } = entry;
+    entry.options.onStart?.();
     pipeline.startDeadline(entry);
     entry.user = this.actor;
     entry.stamp = this.stamp;

@@ -26,6 +26,8 @@ export interface RunOptions {
   readonly stale?: boolean;
   /** Also applies if the command is part of a transaction. */
   readonly finish?: Finish;
+  /** Called when all earlier commands have started, and before this one does. */
+  readonly onStart?: () => void;
 }
 
 /** Runs a command of the server. */

@@ -47,6 +47,7 @@ import {
   type ServerCommand,
   type ServerView,
 } from "./server-command.ts";
+import type { Answered } from "./tracking.ts";
 
 export interface ClientHost extends ServerView {
   readonly router: Router;
@@ -357,18 +358,31 @@ export class RedisClient implements ClientView {
     const answer = this.#answerTo(route, words);
     if (this.#isSubscribed) this.connection.local(() => subscribedError(route), answer, { inTransaction: "run" });
     else if (command?.name === "PUBLISH" || command?.name === "SPUBLISH") this.#publish(words, answer, command);
+    else if (command !== undefined && this.#host.tracking.of(this) !== undefined)
+      this.#runTracked(words, answer, command);
     else this.connection.run(words, answer, undefined, command);
+  }
+
+  /** An earlier CLIENT CACHING or MULTI may still wait in the pipeline. So tracking decides only when the command starts. */
+  #runTracked(words: Words, answer: Answer, command: TableEntry): void {
+    let tracked: Answered | undefined;
+    const onStart = (): void => {
+      tracked = this.#host.tracking.begin(this, command, words);
+    };
+    const answerAndTrack: Answer = (reply, ending, index) => {
+      answer(reply, ending, index);
+      tracked?.(reply, index);
+    };
+    this.connection.run(words, answerAndTrack, { onStart }, command);
   }
 
   #answerTo(route: Route | undefined, words: Words): Answer {
     const isAnswered = this.#replyMode.isAnswered();
-    const tracked = this.#host.tracking.begin(this, route?.machineCommand, words);
     const since = performance.now();
     return (reply, _, index) => {
       if (route !== undefined) this.#host.recordCall(this, route, { words, reply, since, hasRun: index > 0 });
       if (reply.kind === "error" && route !== undefined) this.#recordDenial(route, words, reply.text);
       if (isAnswered) this.#reply(reply);
-      tracked?.(reply, index);
     };
   }
 
@@ -441,7 +455,9 @@ export class RedisClient implements ClientView {
         onAnswered = action;
       },
     };
-    if (command.blocksReading) this.#isBlocked = true;
+    // The server must know whether it tracks the next command before it queues that command.
+    const blocksReading = command.blocksReading === true || this.lastCommand === "client|tracking";
+    if (blocksReading) this.#isBlocked = true;
     const isAnswered = this.#replyMode.isAnswered();
     const since = performance.now();
     let hasRun = false;
@@ -455,7 +471,7 @@ export class RedisClient implements ClientView {
       },
       (reply) => {
         this.#host.recordCall(this, route, { words, reply, since, hasRun });
-        if (command.blocksReading) {
+        if (blocksReading) {
           this.#isBlocked = false;
           this.#scheduleFlush();
         }

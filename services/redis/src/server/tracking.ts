@@ -168,11 +168,10 @@ export class Tracking {
     this.#isCurrent = isCurrent;
   }
 
-  /** Notes what a command reads. Call it before the command runs, and the result after the client has the reply. */
-  begin(client: ClientView, command: TableEntry | undefined, words: Words): Answered | undefined {
-    if (this.#states.size === 0) return undefined;
+  /** Notes what a command reads. Call it when the command starts, and the result after the client has the reply. */
+  begin(client: ClientView, command: TableEntry, words: Words): Answered | undefined {
     const state = this.#states.get(client);
-    if (state === undefined || command === undefined) return undefined;
+    if (state === undefined) return undefined;
     const isScript = SCRIPTS.test(command.name);
     const mayRead = isScript || command.flags.includes("readonly");
     const named = mayRead && isTracked(state) ? [...new ByteSet(keysOf(command.keys, words.map(byteString)))] : [];
@@ -180,7 +179,9 @@ export class Tracking {
     const keys = named
       .filter((key) => (prefix !== "" || !isReserved(key)) && client.maySee(key))
       .map((key) => prefix + key);
-    if (!client.transaction.isOpen || ENDS_TRANSACTION.has(command.name)) state.caching = undefined;
+    const isInTransaction =
+      command.name === "MULTI" || (client.transaction.isOpen && !ENDS_TRANSACTION.has(command.name));
+    if (!isInTransaction) state.caching = undefined;
     for (const key of keys) this.#open(state, key);
     return (reply, index) => {
       const mayChangeKeys = command.flags.includes("write")

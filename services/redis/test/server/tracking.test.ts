@@ -40,6 +40,28 @@ describe("CLIENT TRACKING", () => {
     expect(await messages()).toEqual(['>["invalidate" nil]']);
   });
 
+  it.each([
+    ["at once", []],
+    [
+      "behind a write that waits for a read",
+      [
+        ["GET", "other"],
+        ["SET", "other", "1"],
+      ],
+    ],
+  ])("tracks a transaction after CACHING YES that starts %s, and no later read", async (_, before) => {
+    const { cache, messages, writer } = await openClients();
+    const transaction = [["MULTI"], ["PTTL", "a"], ["GET", "a"], ["EXEC"]];
+    const [tracking, caching] = [
+      ["CLIENT", "TRACKING", "ON", "OPTIN"],
+      ["CLIENT", "CACHING", "YES"],
+    ];
+    cache.send(...before, tracking, ...before, caching, ...transaction, ["GET", "b"]);
+    await messages();
+    await writer.run("MSET", "a", "1", "b", "1");
+    expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
+  });
+
   it("reports a change during a read after the reply", async () => {
     const { cache, replica, writer } = await openClients();
     await cache.run("CLIENT", "TRACKING", "ON");
