@@ -79,6 +79,7 @@ export {
   NESTING_MAX,
   NO_KEYS,
   type RuleFacts,
+  type ScriptRun,
   TWO_KEYS,
 } from "./base/command.ts";
 export {

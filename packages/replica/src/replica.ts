@@ -37,6 +37,7 @@ import {
   type MachineConfig,
   type Message,
   type Module,
+  type ScriptRun,
   type Stats,
 } from "@quorate/machine";
 import {
@@ -204,7 +205,7 @@ class OpenReplica implements OpenedReplica {
   readonly #began: Millis;
   readonly #listeners = new Set<CommitListener>();
   readonly #blockListeners = new Set<(commands: readonly Words[]) => void>();
-  readonly #scriptListeners = new Set<(words: readonly ByteString[]) => void>();
+  readonly #scriptListeners = new Set<(words: readonly ByteString[], run: ScriptRun) => void>();
   readonly #messageListeners = new Set<(messages: readonly Message[]) => void>();
   readonly #memberListeners = new Set<() => void>();
   #place: Place;
@@ -476,7 +477,7 @@ class OpenReplica implements OpenedReplica {
     for (const listener of this.#blockListeners) listener(commands);
   }
 
-  onScriptCall(listener: (words: readonly ByteString[]) => void): () => void {
+  onScriptCall(listener: (words: readonly ByteString[], run: ScriptRun) => void): () => void {
     this.#scriptListeners.add(listener);
     return () => this.#scriptListeners.delete(listener);
   }
@@ -680,8 +681,9 @@ class OpenReplica implements OpenedReplica {
   async #startInstance(distrust: Distrust | undefined): Promise<void> {
     if (this.#closing !== undefined) return;
     const instance = await openInstance(this.#instanceOptions(distrust));
-    instance.machine.observeScripts((words, author) => {
-      if (author === this.number || author === -1) for (const listener of this.#scriptListeners) listener(words);
+    instance.machine.observeScripts((words, run) => {
+      if (run.author !== this.number && run.author !== -1) return;
+      for (const listener of this.#scriptListeners) listener(words, run);
     });
     if (this.#closing !== undefined) return await this.#discard(instance);
     this.#instance = instance;

@@ -13,7 +13,16 @@ import type {
   Proof,
   SignInStamp,
 } from "@quorate/core";
-import type { ByteString, ChangeReader, CommandTable, MachineConfig, Message, Reply, Stats } from "@quorate/machine";
+import type {
+  ByteString,
+  ChangeReader,
+  CommandTable,
+  MachineConfig,
+  Message,
+  Reply,
+  ScriptRun,
+  Stats,
+} from "@quorate/machine";
 import type { Address } from "./address.ts";
 
 export type Words = readonly Uint8Array[];
@@ -185,7 +194,7 @@ export interface ReplicaApi {
   /** Called with the messages of PUBLISH of each applied commit. Returns a function that removes the listener. */
   onMessages(listener: (messages: readonly Message[]) => void): () => void;
   /** Called with each command of the scripts that this replica takes. Returns a function that removes the listener. */
-  onScriptCall(listener: (words: readonly ByteString[]) => void): () => void;
+  onScriptCall(listener: (words: readonly ByteString[], run: ScriptRun) => void): () => void;
   /** At `soft`, servers refuse commands that grow the state. */
   readonly pressure: SpacePressure;
   /** The data of the cluster exceed `maxmemory`, and nothing can be evicted. */

@@ -33,6 +33,7 @@ import {
   type Module,
   POSTPONED,
   type Reply,
+  type ScriptRun,
 } from "@quorate/machine";
 import { redisExtension } from "@quorate/redis";
 import { redisModule } from "@quorate/redis/module";
@@ -269,7 +270,7 @@ class Solo implements SoloReplica {
     });
   }
 
-  onScriptCall(listener: (words: readonly ByteString[]) => void): () => void {
+  onScriptCall(listener: (words: readonly ByteString[], run: ScriptRun) => void): () => void {
     this.machine.observeScripts(listener);
     return () => this.machine.observeScripts(() => undefined);
   }

@@ -4,8 +4,18 @@ import type { ByteString } from "./byte-string.ts";
 import type { KeyType } from "./key-types.ts";
 import type { Reply } from "./reply.ts";
 
-/** Gets the commands of scripts, and the member that took the script; -1: this one, for a read. */
-export type ScriptObserver = (words: readonly ByteString[], author: MemberNumber) => void;
+/** One run of a script or a function. */
+export interface ScriptRun {
+  /** The member that took the script; -1: this one, for a read. */
+  readonly author: MemberNumber;
+  /** Empty without a user. */
+  readonly user: string;
+  readonly keys: readonly ByteString[];
+  readonly args: readonly ByteString[];
+}
+
+/** Gets the commands of scripts. */
+export type ScriptObserver = (words: readonly ByteString[], run: ScriptRun) => void;
 
 /** The words after the command's name. Their number matches the arity. */
 export type Arguments = readonly ByteString[];

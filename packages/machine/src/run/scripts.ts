@@ -5,11 +5,12 @@
 // build the text of each script would fill the state.
 
 import type { MemberNumber } from "@quorate/core";
+import { userNameOf } from "../access/principals.ts";
 import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { Records, RecordsName } from "../accounts/records.ts";
 import type { ByteString } from "../base/byte-string.ts";
-import type { Arguments, ScriptObserver } from "../base/command.ts";
+import type { Arguments, ScriptObserver, ScriptRun } from "../base/command.ts";
 import { endOf } from "../base/layout.ts";
 import { Unpacker, u48, varint } from "../base/packing.ts";
 import type { Reply } from "../base/reply.ts";
@@ -45,6 +46,7 @@ interface ScriptsContext {
   readonly isByzantine: boolean;
   readonly isQuery: boolean;
   readonly meta: Meta;
+  readonly user: string;
   mayExceedMemory: boolean;
   call(words: Arguments): Reply;
   records(kind: RecordsName): Records;
@@ -56,6 +58,7 @@ export class Scripts {
   readonly #meta: Meta;
   readonly #records: Records;
   readonly #observe: ScriptObserver;
+  #running: ScriptRun | undefined;
 
   constructor(context: ScriptsContext, observe: ScriptObserver) {
     this.#context = context;
@@ -72,13 +75,15 @@ export class Scripts {
   }
 
   /** Runs a script, which may select another database for itself. With `mayExceedMemory`, it may add data at `maxmemory`. */
-  run(mayExceedMemory: boolean, script: () => Reply): Reply {
+  run(call: Pick<ScriptRun, "args" | "keys"> & { readonly mayExceedMemory: boolean }, script: () => Reply): Reply {
     const context = this.#context;
     const { selected } = context.databases;
-    context.mayExceedMemory = mayExceedMemory;
+    context.mayExceedMemory = call.mayExceedMemory;
+    this.#running = { author: context.author, user: userNameOf(context.user), keys: call.keys, args: call.args };
     try {
       return script();
     } finally {
+      this.#running = undefined;
       context.mayExceedMemory = false;
       context.databases.select(selected);
     }
@@ -86,7 +91,7 @@ export class Scripts {
 
   /** As `CommandContext.call`, for a command of the running script. The servers learn of it, for example for `MONITOR`. */
   call(words: Arguments): Reply {
-    this.#observe(words, this.#context.author);
+    if (this.#running !== undefined) this.#observe(words, this.#running);
     return this.#context.call(words);
   }
 

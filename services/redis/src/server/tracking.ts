@@ -8,12 +8,16 @@ import {
   ByteSet,
   type ByteString,
   byteString,
+  copyOf,
   isReserved,
   type KeyChange,
   keysOf,
+  packList,
   type Reply,
+  type ScriptRun,
   type TableEntry,
   tenantPrefix,
+  utf8,
   withoutTenant,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "@quorate/server";
@@ -52,6 +56,8 @@ interface ClientState extends Tracker {
   readonly late: ByteSet;
   /** Keys that the open transaction will read. */
   queued: ByteString[];
+  /** The labels of its scripts. */
+  queuedScripts: ByteString[];
   /** The commit of the client's last write. */
   writtenAt: number;
 }
@@ -81,8 +87,9 @@ export class Tracking {
   readonly #readers = new ByteMap<Set<ClientView>>();
   /** Keys of unanswered reads of all clients. */
   readonly #openReads = new ByteMap<number>();
-  /** The commit before the last one with a script that read something. */
-  #scriptReadAt = -1;
+  /** By label: the keys that the newest unanswered script of each client has read. */
+  readonly #scripts = new ByteMap<Map<ClientView, ByteSet>>();
+  readonly #labels = new WeakMap<ScriptRun, ByteString>();
   #keysMax = 0;
   readonly #bytesMax: number;
   #bytes = 0;
@@ -122,6 +129,7 @@ export class Tracking {
       open: new ByteMap<number>(),
       late: new ByteSet(),
       queued: [],
+      queuedScripts: [],
       writtenAt: 0,
     };
     // Unanswered reads hold the state of their client.
@@ -133,11 +141,7 @@ export class Tracking {
     const stops = [
       // Clients get the replies of the same commit first. That also tells which client has made a change.
       replica.changes.listen((changes, isOneCommand) => process.nextTick(() => this.#receive(changes, isOneCommand))),
-      replica.onScriptCall((words) => {
-        const command = replica.commands.get(words[0]!.toLowerCase());
-        if (command?.flags.includes("readonly") === true && keysOf(command.keys, words).length > 0)
-          this.#scriptReadAt = replica.appliedIndex;
-      }),
+      replica.onScriptCall((words, run) => this.#receiveScriptCall(words, run)),
     ];
     return () => {
       for (const stop of stops) stop();
@@ -172,28 +176,50 @@ export class Tracking {
   begin(client: ClientView, command: TableEntry, words: Words): Answered | undefined {
     const state = this.#states.get(client);
     if (state === undefined) return undefined;
-    const isScript = SCRIPTS.test(command.name);
-    const mayRead = isScript || command.flags.includes("readonly");
-    const named = mayRead && isTracked(state) ? [...new ByteSet(keysOf(command.keys, words.map(byteString)))] : [];
-    const prefix = tenantPrefix(state.tenant);
-    const keys = named
-      .filter((key) => (prefix !== "" || !isReserved(key)) && client.maySee(key))
-      .map((key) => prefix + key);
-    const isInTransaction =
-      command.name === "MULTI" || (client.transaction.isOpen && !ENDS_TRANSACTION.has(command.name));
-    if (!isInTransaction) state.caching = undefined;
+    const [{ flags, name }, { isOpen }] = [command, client.transaction];
+    const [isScript, isEnd] = [SCRIPTS.test(name), ENDS_TRANSACTION.has(name)];
+    const texts = isTracked(state) && (isScript || flags.includes("readonly")) ? words.map(byteString) : undefined;
+    const keys = texts === undefined || isScript ? [] : trackedKeys(client, state, command, texts);
+    const labels = texts !== undefined && isScript ? [labelOf(client.connection.actor, texts.slice(3))] : [];
+    if (isEnd || (!isOpen && name !== "MULTI")) state.caching = undefined;
+    if (isOpen) state.queuedScripts.push(...labels);
+    const running = isEnd ? state.queuedScripts.splice(0) : isOpen ? [] : labels;
+    const scriptEnds = running.map((label) => this.#beginScript(client, state, label));
     for (const key of keys) this.#open(state, key);
     return (reply, index) => {
-      const mayChangeKeys = command.flags.includes("write")
-        ? !command.flags.includes("changes-no-keys")
-        : command.name === "EXEC";
-      if (mayChangeKeys) state.writtenAt = index;
+      if (flags.includes("write") ? !flags.includes("changes-no-keys") : name === "EXEC") state.writtenAt = index;
       if (reply.kind === "simple" && reply.text === "QUEUED") for (const key of keys) state.queued.push(key);
-      // Other scripts of the same commit may have been the ones that read. That costs a message, and does no harm.
-      else for (const key of keys) this.#close(client, state, key, !isScript || this.#scriptReadAt >= index - 1);
-      if (!ENDS_TRANSACTION.has(command.name)) return;
-      for (const key of state.queued.splice(0)) this.#close(client, state, key, true);
+      else for (const key of keys) this.#close(client, state, key);
+      for (const end of scriptEnds) end();
+      if (isEnd) for (const key of state.queued.splice(0)) this.#close(client, state, key);
     };
+  }
+
+  /** Returns the function to call after the reply. */
+  #beginScript(client: ClientView, state: ClientState, label: ByteString): () => void {
+    const [clients, keys] = [this.#scripts.get(label) ?? new Map<ClientView, ByteSet>(), new ByteSet()];
+    this.#scripts.set(label, clients.set(client, keys));
+    return () => {
+      if (clients.get(client) === keys && clients.delete(client) && clients.size === 0) this.#scripts.delete(label);
+      for (const key of keys) this.#close(client, state, key);
+    };
+  }
+
+  /** Another script with the same label may be the one that reads. That costs a message, and does no harm. */
+  #receiveScriptCall(words: readonly ByteString[], run: ScriptRun): void {
+    if (this.#scripts.size === 0) return;
+    const command = this.#host.replica.commands.get(words[0]!.toLowerCase());
+    if (command?.flags.includes("readonly") !== true) return;
+    const label = this.#labels.get(run) ?? labelOf(run.user, [...run.keys, ...run.args]);
+    this.#labels.set(run, label);
+    for (const [client, keys] of this.#scripts.get(label) ?? []) {
+      const state = this.#states.get(client);
+      if (state === undefined) continue;
+      for (const key of trackedKeys(client, state, command, words)) {
+        if (!keys.has(key)) this.#open(state, key);
+        keys.add(key);
+      }
+    }
   }
 
   #open(state: ClientState, key: ByteString): void {
@@ -201,12 +227,12 @@ export class Tracking {
     this.#openReads.set(key, (this.#openReads.get(key) ?? 0) + 1);
   }
 
-  #close(client: ClientView, state: ClientState, key: ByteString, hasRead: boolean): void {
+  #close(client: ClientView, state: ClientState, key: ByteString): void {
     decrement(this.#openReads, key);
     const isLast = decrement(state.open, key);
     const isLate = state.late.has(key);
     if (isLast) state.late.delete(key);
-    if (!hasRead || this.#states.get(client) !== state) return;
+    if (this.#states.get(client) !== state) return;
     if (isLate) {
       this.#send(client, state, [key]);
       return;
@@ -305,6 +331,22 @@ export class Tracking {
 }
 
 const trackedName = ({ database, key }: KeyChange): ByteString => tenantPrefix(database) + key;
+
+/** The machine does not know the connection of a script. So the server finds it by the user, the keys and the arguments. */
+const labelOf = (user: string, words: readonly ByteString[]): ByteString => packList([utf8(user), ...words]);
+
+/** The keys of a command that the client may see, with the prefix of its tenant. */
+function trackedKeys(
+  client: ClientView,
+  { tenant }: ClientState,
+  command: TableEntry,
+  words: readonly ByteString[],
+): readonly ByteString[] {
+  const prefix = tenantPrefix(tenant);
+  return [...new ByteSet(keysOf(command.keys, words))]
+    .filter((key) => (prefix !== "" || !isReserved(key)) && client.maySee(key))
+    .map((key) => copyOf(prefix + key));
+}
 
 function isTracked({ caching, mode, prefixes }: Tracker): boolean {
   if (prefixes !== undefined) return false;

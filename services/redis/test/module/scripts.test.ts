@@ -13,7 +13,7 @@ describe("a script", () => {
   it("shows its commands to the observer, also if it only reads", () => {
     const driver = new Driver();
     const seen: string[] = [];
-    driver.machine.observeScripts((words, author) => seen.push(`${author}: ${words.join(" ")}`));
+    driver.machine.observeScripts((words, { author }) => seen.push(`${author}: ${words.join(" ")}`));
     driver.run("EVAL", "return redis.call('SET', 'a', '1')", "0");
     driver.query(["EVAL_RO", "return redis.call('GET', 'a')", "0"]);
     expect(seen).toEqual(["0: SET a 1", "-1: GET a"]);

@@ -62,6 +62,17 @@ describe("CLIENT TRACKING", () => {
     expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
   });
 
+  it("tracks the keys that a script reads, and not those that it only declares or that another script reads", async () => {
+    const { cache, messages, writer } = await openClients({ solo: { grouped: true } });
+    const script = (key: string): string[] => ["EVAL", "return redis.call('GET', ARGV[1])", "1", "declared", key];
+    await cache.run("CLIENT", "TRACKING", "ON");
+    cache.send(script("a"), ["MULTI"], script("b"), ["EXEC"]);
+    await writer.run(...script("foreign"));
+    await messages();
+    await writer.run("MSET", "a", "1", "b", "1", "declared", "1", "foreign", "1");
+    expect(await messages()).toEqual(['>["invalidate" ["a"]]', '>["invalidate" ["b"]]']);
+  });
+
   it("reports a change during a read after the reply", async () => {
     const { cache, replica, writer } = await openClients();
     await cache.run("CLIENT", "TRACKING", "ON");

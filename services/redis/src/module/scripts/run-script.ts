@@ -255,7 +255,7 @@ function run(context: CommandContext, script: Script, call: Call, globals: Recor
       running = undefined;
     }
   };
-  return limited(context, () => context.scripts.run(call.mayExceedMemory, execute));
+  return limited(context, () => context.scripts.run(call, execute));
 }
 
 const limitsOf = ({ meter }: CommandContext): Limits => ({
