@@ -69,8 +69,8 @@ export interface Access {
    */
   connect(user: string): () => void;
   /**
-   * Returns the user's name, or undefined if the secret is wrong. `secret` is a password or a token. Without `user`, it is a
-   * token or the password of the user `default`. Rejects with a `CommandError` if it cannot be checked now.
+   * Returns the user's name, or undefined if the secret is wrong. `secret` is a password or a token. Without `user`, or with
+   * `default`, it is any token or the password of the user `default`. Rejects with a `CommandError` if it cannot be checked now.
    */
   signIn(user: string | undefined, secret: string): Promise<string | undefined>;
   /** Waits until the replica has all acknowledged changes of users. Resolves with false if it cannot get them soon. */
@@ -233,8 +233,9 @@ class ReplicatedAccess implements Access {
     if (!this.#isLoaded) throw new CommandError(LOADING);
     if (Buffer.byteLength(secret) > SECRET_BYTES_MAX) return undefined;
     const tokenOwner = this.#users.ownerOf(tokenHash(secret));
-    if (tokenOwner?.enabled === true && (user === undefined || user === tokenOwner.name)) return tokenOwner.name;
+    // Clients of RESP3 must send a name, and send `default` if they have only a secret.
     const name = user ?? DEFAULT_USER;
+    if (tokenOwner?.enabled === true && (name === DEFAULT_USER || name === tokenOwner.name)) return tokenOwner.name;
     // A wrong token must not sign in as `default`.
     if (user !== undefined && this.#needsNoPassword(user)) return user;
     const mark = this.#keyedHash([name, secret]).toString("base64");

@@ -134,3 +134,13 @@ describe("WATCH", () => {
     expect(await ann.replies(6)).toEqual(["OK", "OK", "OK", "QUEUED", "[:2]", "OK"]);
   });
 });
+
+it("a token signs in with the name default, which clients of RESP3 send, and with no name of another user", async () => {
+  const { connect } = await openTestServer({ makeAccess: createTestAccess });
+  const client = await connect();
+  await client.run(...setUser("root", "+@all"));
+  expect(await client.run("HELLO", "3", "AUTH", "ann", tokenOf("root"))).toMatch(/^-WRONGPASS/);
+  expect(await client.run("HELLO", "3", "AUTH", "default", tokenOf("ann"))).toMatch(/^-WRONGPASS/);
+  expect(await client.run("HELLO", "3", "AUTH", "default", tokenOf("root"))).toContain('"proto" :3');
+  expect(await client.run("ACL", "WHOAMI")).toBe('"root"');
+});
