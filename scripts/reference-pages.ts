@@ -57,7 +57,11 @@ function limits(): readonly string[] {
     "## Commands",
     "A command, a script and a transaction each count as one command. A step is about half a microsecond of work.",
     table(head, [
-      ["a key", size(machine.keyBytesMax), "`ERR key exceeds the maximum …`"],
+      [
+        "a key",
+        size(machine.keyBytesMax),
+        "`ERR key exceeds the maximum …`; for a read or a deletion, the key is missing",
+      ],
       [
         "a value",
         `${size(machine.valueBytesMax)}, or [up to ${size(VALUE_BYTES_MAX)}](redis.md#larger-values)`,

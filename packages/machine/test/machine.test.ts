@@ -195,6 +195,20 @@ describe("a commit", () => {
     expect(() => driver.machine.apply({ index: 2, time: 5, chainDigest: "" }, [])).toThrow(/went back/);
   });
 
+  it.each([1025, 1490, 5000])("treats a key of %i bytes as missing, and never creates it", (bytes) => {
+    const [driver, key] = [new Driver(), "k".repeat(bytes)];
+    const replyTo = (line: string): string => driver.cli(line.replace("LONG", key));
+    driver.cli("SET a 1 EX 100");
+    const script = `EVAL "return redis.call('get', KEYS[1])" 1 LONG`;
+    expect(["GET LONG", "GETDEL LONG", script, "TTL LONG", "DEL LONG", "EXPIRE LONG 5"].map(replyTo)).toEqual([
+      ...["(nil)", "(nil)", "(nil)", "(integer) -2", "(integer) 0", "(integer) 0"],
+    ]);
+    expect(["MGET a LONG", "EXISTS LONG a"].map(replyTo)).toEqual(['1) "1"\n2) (nil)', "(integer) 1"]);
+    for (const line of ["SET LONG 1", "RENAME a LONG", script.replace("'get', KEYS[1]", "'set', KEYS[1], 1")])
+      expect(replyTo(line)).toMatch(/^\(error\) ERR .*(key exceeds the maximum|too long)/);
+    expect([driver.cli("KEYS *"), driver.machine.scrub()]).toEqual(['1) "a"', true]);
+  });
+
   it("rejects keys, values and commands above the limits", () => {
     const driver = new Driver({ config: { keyBytesMax: 8, valueBytesMax: 16, argumentsMax: 5 } });
     expect(driver.cli("SET 123456789 x")).toBe("(error) ERR key exceeds the maximum of 8 bytes");

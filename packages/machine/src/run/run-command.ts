@@ -17,7 +17,11 @@ export function runWithinLimits(context: Context, command: BuiltInCommand, words
   let longest = 0;
   for (const { length } of words) if (length > longest) longest = length;
   if (longest > valueBytesMax) throw errors.stringTooLong();
-  if (longest > keyBytesMax && keysOf(command.keys, words).some((key) => key.length > keyBytesMax))
+  if (
+    longest > keyBytesMax &&
+    needsStorableKeys(command) &&
+    keysOf(command.keys, words).some((key) => key.length > keyBytesMax)
+  )
     throw errors.keyTooLong(keyBytesMax);
   const { meta } = context;
   if (
@@ -37,6 +41,10 @@ export function runWithinLimits(context: Context, command: BuiltInCommand, words
   if (useOrder(meta) !== undefined) countReads(context, command, words, revision);
   return reply;
 }
+
+/** For other commands, a key that is too long is missing, and the keyspace refuses to create it. */
+const needsStorableKeys = ({ blocks, flags, runsScript }: BuiltInCommand): boolean =>
+  blocks !== undefined || (flags.includes("grows") && runsScript !== true);
 
 function runWithinQuotas(context: Context, command: BuiltInCommand, words: Words): Reply {
   const { meta, tenants } = context;
