@@ -17,6 +17,8 @@ export interface KeyChange {
   readonly key: ByteString;
   /** The key did not exist before. */
   readonly isNew: boolean;
+  /** The key does not exist afterwards. */
+  readonly isRemoved: boolean;
   readonly index: CommitIndex;
   /** Log time. */
   readonly time: Millis;
@@ -163,6 +165,7 @@ function keyChange(change: Reply): KeyChange {
     database,
     key: keyOfName(name),
     isNew: bytesIn(effect) === "created",
+    isRemoved: bytesIn(effect) === "removed",
     index: integerIn(index),
     time: integerIn(time),
   };

@@ -1,4 +1,4 @@
-// Adds Redis's transactions and blocking commands to the connections of all servers.
+// Adds Redis's transactions, blocking commands and `KEYS` in pages to the connections of all servers.
 import { KeyWaiters, type TableEntry } from "@quorate/machine";
 import type {
   Connection,
@@ -12,18 +12,22 @@ import type {
   Words,
 } from "@quorate/server";
 import { BlockingCommands } from "./blocking.ts";
+import { type ListedBytes, takePrefixKeys } from "./prefix-keys.ts";
 import { TransactionCommands } from "./transactions.ts";
 
 export const redisExtension: ConnectionExtension = (replica) => {
   const waiters = new KeyWaiters(replica, replica.changes);
-  return (context) => new RedisHandler(replica, waiters, context);
+  const listed = { total: 0 };
+  return (context) => new RedisHandler(replica, waiters, listed, context);
 };
 
 export class RedisHandler implements ConnectionHandler {
   readonly transactions: TransactionCommands;
   readonly blocking: BlockingCommands;
+  readonly #takeKeys: (pending: PendingCommand) => boolean;
 
-  constructor(replica: RunningReplica, waiters: KeyWaiters, context: HandlerContext) {
+  constructor(replica: RunningReplica, waiters: KeyWaiters, listed: ListedBytes, context: HandlerContext) {
+    this.#takeKeys = (pending) => takePrefixKeys(pending, replica, context, listed);
     this.transactions = new TransactionCommands(replica, context);
     this.blocking = new BlockingCommands(replica, waiters, context);
   }
@@ -44,7 +48,8 @@ export class RedisHandler implements ConnectionHandler {
 
   /** In a transaction, a blocking command is queued and never waits. */
   take(pending: PendingCommand, command: TableEntry): boolean {
-    return this.transactions.take(pending, command) || this.blocking.take(pending, command);
+    if (this.transactions.take(pending, command)) return true;
+    return command.name === "KEYS" ? this.#takeKeys(pending) : this.blocking.take(pending, command);
   }
 
   takeLocal(pending: PendingCommand, make: Make, options: LocalOptions): boolean {

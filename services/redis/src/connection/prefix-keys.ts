@@ -1,0 +1,157 @@
+// `KEYS prefix*` in a database of any size. Keys are stored in the order of their hashes, so the command must read all of them, which
+// can exceed the step limit. The connection therefore reads the pages of SCAN, and other clients run between them.
+//
+// The change log corrects the keys of earlier pages. So the reply has the keys of one moment: the end of the command.
+import {
+  array,
+  ByteSet,
+  type ByteString,
+  bulk,
+  byteString,
+  bytesOf,
+  copyOf,
+  isTenant,
+  type KeyChange,
+  kernelErrors,
+  type Reply,
+  type TableEntry,
+} from "@quorate/machine";
+import type { HandlerContext, PendingCommand, RunningReplica } from "@quorate/server";
+
+/** A page of short keys fits the lowest step limit. */
+const PAGE_KEYS = "2000";
+/** Memory of a found key besides its name, roughly. */
+const KEY_BYTES = 48;
+const PREFIX_PATTERN = /^([^*?[\\]*)\*$/;
+const FLUSHES: ReadonlySet<ByteString> = new Set(["flushall", "flushdb"]);
+const TOO_MANY = "OVERLOADED other clients of this replica list many keys; try again in a moment, or use SCAN";
+
+/** The memory of the unfinished commands of all connections. */
+export interface ListedBytes {
+  total: number;
+}
+
+/** Returns false if the machine runs the command in one piece. */
+export function takePrefixKeys(
+  pending: PendingCommand,
+  replica: RunningReplica,
+  context: HandlerContext,
+  listed: ListedBytes,
+): boolean {
+  const [, prefix] = PREFIX_PATTERN.exec(byteString(pending.words[1]!)) ?? [];
+  const scan = replica.commands.get("scan")!;
+  if (prefix === undefined || pending.options.session !== undefined) return false;
+  if (context.access.refusal(pending.user, scan) !== undefined) return false;
+  context.pipeline.afterEarlier(pending, () =>
+    new Listing({ pending, replica, context, listed, prefix, scan }).start(),
+  );
+  return true;
+}
+
+interface ListingParts {
+  readonly pending: PendingCommand;
+  readonly replica: RunningReplica;
+  readonly context: HandlerContext;
+  readonly listed: ListedBytes;
+  readonly prefix: ByteString;
+  readonly scan: TableEntry;
+}
+
+class Listing {
+  readonly #parts: ListingParts;
+  readonly #database: number;
+  readonly #keys = new ByteSet();
+  /** Those that have arrived since the last page. */
+  readonly #changes: KeyChange[] = [];
+  #bytes = 0;
+  /** The changes do not tell which keys exist now, so the scan begins again. */
+  #isLost = false;
+  #hasEnded = false;
+
+  constructor(parts: ListingParts) {
+    this.#parts = parts;
+    this.#database = parts.context.connection.database;
+  }
+
+  start(): void {
+    const { context, pending, replica } = this.#parts;
+    context.pipeline.holdLater(pending);
+    const stopListening = replica.changes.listen((changes) => this.#receiveChanges(changes));
+    pending.onEnd = () => {
+      this.#hasEnded = true;
+      stopListening();
+      this.#count(-this.#bytes);
+    };
+    pending.onReply = (reply) => {
+      context.pipeline.suspend(pending);
+      // By then, the changes of the page's own commit have arrived.
+      setImmediate(() => this.#receivePage(reply));
+    };
+    this.#ask("0");
+  }
+
+  #ask(cursor: ByteString): void {
+    const { context, pending, prefix, scan } = this.#parts;
+    pending.words = ["SCAN", cursor, "MATCH", `${prefix}*`, "COUNT", PAGE_KEYS].map(bytesOf);
+    context.pipeline.resume(pending, scan, false);
+  }
+
+  #receiveChanges(changes: readonly KeyChange[] | undefined): void {
+    this.#isLost ||= changes === undefined;
+    for (const change of changes ?? []) {
+      const { database, event, isNew, isRemoved, key } = change;
+      if (event === "swapdb") this.#isLost ||= !isTenant(this.#database);
+      else if (database !== this.#database) continue;
+      else if (FLUSHES.has(event) || ((isNew || isRemoved) && key.startsWith(this.#parts.prefix)))
+        this.#changes.push(change);
+    }
+  }
+
+  #receivePage(page: Reply): void {
+    if (this.#hasEnded) return;
+    const { context, listed, pending, replica } = this.#parts;
+    const [cursor, found] = page.kind === "array" ? page.items : [];
+    if (cursor?.kind !== "bulk" || found?.kind !== "array") {
+      context.pipeline.answer(pending, page);
+      return;
+    }
+    for (const key of found.items) if (key.kind === "bulk") this.#add(key.value);
+    // The page may already reflect some of them. The last change of a key still gives its present state.
+    this.#applyChanges();
+    const { replyBytesMax } = replica.machineConfig;
+    if (this.#bytes - KEY_BYTES * this.#keys.size > replyBytesMax)
+      context.pipeline.answer(pending, kernelErrors.replyTooLarge.reply(replyBytesMax));
+    else if (listed.total - this.#bytes > replyBytesMax) context.pipeline.refuse(pending, TOO_MANY);
+    else if (this.#isLost) {
+      this.#isLost = false;
+      this.#clear();
+      this.#ask("0");
+    } else if (cursor.value === "0") context.pipeline.answer(pending, array([...this.#keys].map(bulk)));
+    else this.#ask(cursor.value);
+  }
+
+  #applyChanges(): void {
+    const permissions = this.#parts.context.access.permissionsOf(this.#parts.pending.user);
+    for (const { event, isRemoved, key } of this.#changes.splice(0)) {
+      if (FLUSHES.has(event)) this.#clear();
+      else if (isRemoved) this.#count(this.#keys.delete(key) ? -KEY_BYTES - key.length : 0);
+      else if (permissions?.mayAccess(key, "any") !== false) this.#add(key);
+    }
+  }
+
+  #add(key: ByteString): void {
+    if (this.#keys.has(key)) return;
+    this.#keys.add(copyOf(key));
+    this.#count(KEY_BYTES + key.length);
+  }
+
+  #clear(): void {
+    this.#keys.clear();
+    this.#count(-this.#bytes);
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes;
+    this.#parts.listed.total += bytes;
+  }
+}

@@ -1,0 +1,66 @@
+import { createTestAccess } from "@quorate/test-kit/access";
+import { describe, expect, it, vi } from "vitest";
+import { openTestServer } from "./open-server.ts";
+
+const KEYS = 9000;
+const namesIn = (reply: string): string[] => (JSON.parse(reply.replaceAll('" "', '","')) as string[]).sort();
+
+/** The database exceeds the step limit of `KEYS`. Each hundredth key begins with `hit:`. */
+async function openFilled() {
+  const { connect, replica } = await openTestServer({ makeAccess: createTestAccess });
+  const [reader, writer] = [await connect(), await connect()];
+  const names = Array.from({ length: KEYS }, (_, at) => `${at % 100 === 0 ? "hit" : "other"}:${at}`);
+  await writer.run("MSET", ...names.flatMap((name) => [name, "1"]));
+  await writer.run("STEPS.SET", "20000");
+  /** Runs the commands between the second and the third page. */
+  const meanwhile = (...commands: readonly (readonly string[])[]): void => {
+    const read = replica.read.bind(replica);
+    let pages = 0;
+    vi.spyOn(replica, "read").mockImplementation((...request) => {
+      if (Buffer.from(request[0][0]!).toString() !== "SCAN") return read(...request);
+      if (++pages !== 3) return read(...request);
+      writer.send(...commands);
+      void writer.replies(commands.length).then(() => read(...request));
+    });
+  };
+  return { hits: names.filter((name) => name.startsWith("hit")).sort(), meanwhile, reader, writer };
+}
+
+describe("KEYS with a prefix", () => {
+  it("works in a database that exceeds the step limit, between the commands before and after it", async () => {
+    const { hits, reader } = await openFilled();
+    expect(await reader.run("KEYS", "h?t:*")).toMatch(/^-ERR .*steps/);
+    reader.send(["SET", "hit:before", "1"], ["KEYS", "hit:*"], ["SET", "hit:after", "1"]);
+    const [, listed = ""] = await reader.replies(3);
+    expect(namesIn(listed)).toEqual([...hits, "hit:before"].sort());
+  });
+
+  it("returns the keys of one moment if keys are renamed between two pages", async () => {
+    const { hits, meanwhile, reader } = await openFilled();
+    meanwhile(...hits.map((name) => ["RENAME", name, `${name}x`]), ["SELECT", "1"], ["SET", "hit:elsewhere", "1"]);
+    expect(namesIn(await reader.run("KEYS", "hit:*"))).toEqual(hits.map((name) => `${name}x`).sort());
+  });
+
+  it.each([
+    [[["FLUSHALL"], ["SET", "hit:new", "1"]]],
+    [
+      [
+        ["SELECT", "1"],
+        ["SET", "hit:new", "1"],
+        ["SWAPDB", "0", "1"],
+      ],
+    ],
+  ])("returns no old key after %j between two pages", async (commands) => {
+    const { meanwhile, reader } = await openFilled();
+    meanwhile(...commands);
+    expect(await reader.run("KEYS", "hit:*")).toBe('["hit:new"]');
+  });
+
+  it("hides a new key that the user may not access", async () => {
+    const { meanwhile, reader, writer } = await openFilled();
+    await writer.run("ACL", "SETUSER", "ann", "on", ">secret", "~hit:a*", "+@all");
+    await reader.run("AUTH", "ann", "secret");
+    meanwhile(["MSET", "hit:a", "1", "hit:b", "1"]);
+    expect(await reader.run("KEYS", "hit:*")).toBe('["hit:a"]');
+  });
+});
