@@ -11,6 +11,7 @@ const KEY_ACCESS: readonly (readonly [names: string, access: readonly KeyAccess[
   ["HDEL HEXPIRE HEXPIREAT HMSET HPERSIST HPEXPIRE HPEXPIREAT HSET HSETNX UNLINK GEOADD PFADD SADD SREM", ["write"]],
   ["LINSERT LPUSH LPUSHX LREM LSET LTRIM RPUSH RPUSHX XACK XADD XAUTOCLAIM XCLAIM XDEL XGROUP XSETID XTRIM", ["write"]],
   ["ZADD ZREM ZREMRANGEBYLEX ZREMRANGEBYRANK ZREMRANGEBYSCORE", ["write"]],
+  ["HSETEX MSETEX", ["write"]],
   ["XREADGROUP", ["read"]],
   ["COPY GEORADIUS GEORADIUSBYMEMBER SORT", ["read", "write"]],
   ["PFMERGE", ["both", "read"]],
@@ -44,6 +45,7 @@ const ON_ALL_KEYS: Readonly<Record<string, RuleFacts>> = {
 const OTHERS: Readonly<Record<string, RuleFacts>> = {
   ...ON_ALL_KEYS,
   BITFIELD: { keys: (args) => [has(args.slice(1), "set", "incrby") ? "both" : "read"] },
+  DELEX: { keys: (args) => [args.length > 1 ? "both" : "write"] },
   EXEC: { categories: () => ["transaction", "slow"] },
   FUNCTION: {
     categories: (derived, subcommand) =>
@@ -54,7 +56,7 @@ const OTHERS: Readonly<Record<string, RuleFacts>> = {
   MEMORY: { categories: (derived) => without(derived, "keyspace") },
   PUBLISH: { channels: "first" },
   RESTORE: { categories: isDangerous },
-  SET: { keys: (args) => [has(args.slice(2), "get") ? "both" : "write"] },
+  SET: { keys: (args) => [has(args.slice(2), "get", "ifeq", "ifne") ? "both" : "write"] },
   SORT: ofSort,
   SORT_RO: ofSort,
   SPUBLISH: { channels: "first" },

@@ -29,6 +29,8 @@ async function open(lines: readonly string[], required = false) {
 describe.skipIf(!hasReference())("ACL DRYRUN beside Redis 7.4", () => {
   /** They need the permission for all keys here; SORT with patterns fails in Redis only when it runs. */
   const STRICTER = /^(FLUSHALL|FLUSHDB|RANDOMKEY|SWAPDB|SORT .* (BY|GET) )/;
+  /** Redis 7.4 lacks them. */
+  const NEWER = /^(DELEX|DELIFEQ|HGETDEL|HGETEX|HSETEX|MSETEX|SET .* IFEQ )/;
 
   async function differences(
     real: RespClient,
@@ -52,7 +54,9 @@ describe.skipIf(!hasReference())("ACL DRYRUN beside Redis 7.4", () => {
     const server = await RedisServer.start();
     const [real, { root: own }] = [await RespClient.connect(server.port), await open([])];
     const examples = COMMANDS.filter(({ name }) => !name.includes(".")).flatMap((command) =>
-      examplesOf(command).filter((words) => words[0] === command.name && !STRICTER.test(words.join(" "))),
+      examplesOf(command).filter(
+        (words) => words[0] === command.name && ![STRICTER, NEWER].some((each) => each.test(words.join(" "))),
+      ),
     );
     const ofServer = [...SERVER_CATEGORIES.keys()].flatMap((name) =>
       [[], ["a"], ["a", "b"], ["a", "b", "c"]].map((args) => [...name.split("|"), ...args]),

@@ -144,3 +144,15 @@ it("a token signs in with the name default, which clients of RESP3 send, and wit
   expect(await client.run("HELLO", "3", "AUTH", "default", tokenOf("root"))).toContain('"proto" :3');
   expect(await client.run("ACL", "WHOAMI")).toBe('"root"');
 });
+
+it("a comparison of a value needs the permission to read its key", async () => {
+  const { connect } = await openTestServer({ makeAccess: createTestAccess });
+  const client = await connect();
+  await client.run("ACL", "SETUSER", "ann", "on", ">secret", "%W~*", "+@all");
+  await client.run("AUTH", "ann", "secret");
+  const replies = [];
+  for (const line of ["SET a 1 IFEQ 1", "SET a 1 IFNE 1", "DELEX a IFNE 1", "DELIFEQ a 1", "HGETEX a FIELDS 1 f"])
+    replies.push(await client.run(...line.split(" ")));
+  expect(replies.filter((reply) => !reply.startsWith("-NOPERM"))).toEqual([]);
+  expect([await client.run("MSETEX", "1", "a", "1"), await client.run("DELEX", "a")]).toEqual([":1", ":1"]);
+});

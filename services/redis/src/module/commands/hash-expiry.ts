@@ -5,6 +5,7 @@ import {
   array,
   ByteMap,
   type ByteString,
+  type Collection,
   type CommandContext,
   type CommandDefinition,
   type CommandExample,
@@ -33,13 +34,13 @@ export const FIELD_EXPIRE_AT_MAX: Millis = 2 ** 46 - 1;
 const CONDITIONS = ["nx", "xx", "gt", "lt"];
 
 /** Parses `FIELDS count field ...`, and returns the keys of the fields in the tree. */
-function parseFields([keyword, count = "", ...fields]: Arguments, invalidCount: () => DeclaredError): Arguments {
+export function parseFields([keyword, count = "", ...fields]: Arguments, invalidCount: () => DeclaredError): Arguments {
   if (word(keyword) !== "fields") throw errors.fieldsMissing();
   if (rangedInteger(count, 1, Infinity, invalidCount) !== fields.length) throw errors.fieldCountDiffers();
   return fields.map(memberKey);
 }
 
-function parseTime(context: CommandContext, name: string, form: TimeForm, arg: ByteString): Millis {
+export function parseTime(context: CommandContext, name: string, form: TimeForm, arg: ByteString): Millis {
   if (int64(arg) < 0n) throw errors.expireNegative();
   const at = expireTime(context, name, form, arg);
   if (at - context.aheadMs > FIELD_EXPIRE_AT_MAX) throw errors.invalidExpire(name.toLowerCase());
@@ -47,12 +48,28 @@ function parseTime(context: CommandContext, name: string, form: TimeForm, arg: B
 }
 
 function expireFields(context: CommandContext, name: string, form: TimeForm, [key, time, ...rest]: Arguments): Reply {
-  const { keys } = context;
-  const found = keys.readCollection(key!, "hash");
+  const found = context.keys.readCollection(key!, "hash");
   const at = parseTime(context, name, form, time!);
   const condition = CONDITIONS.find((each) => each === word(rest[0]));
   const fields = parseFields(rest.slice(condition === undefined ? 0 : 1), errors.fieldCountNotAboveZero);
   if (found === undefined) return array(fields.map(() => MISSING));
+  return setExpiries(context, key!, found, fields, { at, form, condition });
+}
+
+export interface FieldExpiry {
+  readonly at: Millis;
+  readonly form: TimeForm;
+  readonly condition?: string | undefined;
+}
+
+export function setExpiries(
+  context: CommandContext,
+  key: ByteString,
+  found: Collection,
+  fields: Arguments,
+  { at, condition, form }: FieldExpiry,
+): Reply {
+  const { keys } = context;
   const hash = keys.withExpiries(found);
   const isRemoval = hasPassed(context, form, at);
   const changed = new ByteMap<Millis>();
@@ -65,8 +82,8 @@ function expireFields(context: CommandContext, name: string, form: TimeForm, [ke
     return isRemoval ? REMOVED : CHANGED;
   });
   hash.expiries.setAll(changed);
-  if (changed.size > 0) keys.saveCollection(key!, hash, "hexpire");
-  else if (replies.includes(REMOVED)) keys.saveCollection(key!, found, "hdel");
+  if (changed.size > 0) keys.saveCollection(key, hash, "hexpire");
+  else if (replies.includes(REMOVED)) keys.saveCollection(key, found, "hdel");
   return array(replies);
 }
 
@@ -83,11 +100,20 @@ function readExpiries(context: CommandContext, [key, ...rest]: Arguments, print:
 
 function persistFields(context: CommandContext, [key, ...rest]: Arguments): Reply {
   const hash = context.keys.readCollection(key!, "hash");
-  const replies = parseFields(rest, errors.fieldCountNotPositive).map((field) => {
+  return clearExpiries(context, key!, hash, parseFields(rest, errors.fieldCountNotPositive));
+}
+
+export function clearExpiries(
+  context: CommandContext,
+  key: ByteString,
+  hash: Collection | undefined,
+  fields: Arguments,
+): Reply {
+  const replies = fields.map((field) => {
     if (hash?.index.has(field) !== true || hasExpired(context, hash, field)) return MISSING;
     return (hash.expiries?.delete(field) ?? 0) === 0 ? NO_EXPIRY : CHANGED;
   });
-  if (replies.includes(CHANGED)) context.keys.saveCollection(key!, hash!, "hpersist");
+  if (replies.includes(CHANGED)) context.keys.saveCollection(key, hash!, "hpersist");
   return array(replies);
 }
 

@@ -31,6 +31,7 @@ import { errors } from "../errors.ts";
 import { addExtended, formatExtended, parseExtended } from "./extended-float.ts";
 import { fieldExpiryCommands } from "./hash-expiry.ts";
 import { allFields, clearExpiry, fieldCount, fieldValue, removeField, removeIfExpired } from "./hash-fields.ts";
+import { fieldUpdateCommands } from "./hash-updates.ts";
 import { scanMembers } from "./scan.ts";
 
 /** The entries of a hash. HGETALL, HKEYS and HVALS return them in the same order. */
@@ -354,6 +355,7 @@ export const hashCommands: CommandFamily = {
       run: (context, args) => scanMembers(context, args, "hash", (field, value) => [field, value]),
     },
     ...fieldExpiryCommands,
+    ...fieldUpdateCommands,
   ],
 };
 

@@ -19,6 +19,7 @@ import {
   NULL,
   OK,
   type Reply,
+  rangedInteger,
   syntaxError,
   word,
   wrongArity,
@@ -60,8 +61,12 @@ function pairsOf(name: string, args: Arguments): [key: string, value: string][] 
   return pairs;
 }
 
+const COMPARISONS = ["ifeq", "ifne"];
+
 interface SetOptions {
-  readonly condition?: "nx" | "xx" | undefined;
+  readonly condition?: string | undefined;
+  /** The value of the conditions `ifeq` and `ifne`. */
+  readonly compared?: string | undefined;
   readonly get?: boolean;
   readonly keepTtl?: boolean;
   readonly time?: { readonly form: TimeForm; readonly argument: string } | undefined;
@@ -73,19 +78,56 @@ function setString(
   name: string,
   key: string,
   value: string,
-  { condition, get = false, keepTtl = false, time }: SetOptions,
+  { compared, condition, get = false, keepTtl = false, time }: SetOptions,
 ): Reply {
   const { keys } = context;
   let expireAt: Millis = time === undefined ? 0 : positiveTime(context, name, time.form, time.argument);
-  const old = get ? keys.readString(key) : undefined;
+  const old = get || compared !== undefined ? keys.readString(key) : undefined;
   const before = condition || keepTtl ? keys.read(key) : undefined;
-  const skipped = (condition === "nx" && before !== undefined) || (condition === "xx" && before === undefined);
+  const skipped =
+    compared === undefined
+      ? condition === (before === undefined ? "xx" : "nx")
+      : (old === compared) !== (condition === "ifeq");
   if (!skipped) {
     if (keepTtl) expireAt = before?.expireAt ?? 0;
     keys.writeString(key, value, "set", expireAt);
   }
   if (get) return bulkOrNull(old);
   return skipped ? NULL : OK;
+}
+
+function deleteIf({ keys }: CommandContext, [key, option, compared, ...rest]: Arguments): Reply {
+  if (option !== undefined && (compared === undefined || rest.length > 0)) throw wrongArity("DELEX");
+  const entry = keys.read(key!);
+  if (entry === undefined) return integer(0);
+  if (option !== undefined) {
+    if (entry.type !== "string") throw errors.conditionNeedsString();
+    if (!COMPARISONS.includes(word(option))) throw errors.invalidCondition();
+    if ((keys.bodyOf(entry) === compared) !== (word(option) === "ifeq")) return integer(0);
+  }
+  keys.remove(key!, "del");
+  return integer(1);
+}
+
+/** The positions of the keys of MSETEX; none if their number is invalid. */
+function countedPairs(words: Arguments): readonly number[] {
+  const count = /^[0-9]{1,7}$/.test(words[1] ?? "") ? Number(words[1]) : 0;
+  return 2 + 2 * count > words.length ? [] : Array.from({ length: count }, (_, at) => 2 + 2 * at);
+}
+
+function setAll(context: CommandContext, [number, ...rest]: Arguments): Reply {
+  const { keys } = context;
+  const length = 2 * rangedInteger(number!, 1, 2 ** 31 - 1, errors.invalidKeyCount);
+  if (length > rest.length) throw errors.pairCountDiffers();
+  const { compared, condition, get, keepTtl, time } = setOptions(rest.slice(length));
+  if (get || compared !== undefined) throw syntaxError();
+  const expireAt = time === undefined ? 0 : positiveTime(context, "MSETEX", time.form, time.argument);
+  const pairs = pairsOf("MSETEX", rest.slice(0, length));
+  if (condition !== undefined && pairs.some(([key]) => (keys.read(key) === undefined) !== (condition === "nx")))
+    return integer(0);
+  for (const [key, value] of pairs)
+    keys.writeString(key, value, "set", keepTtl ? (keys.read(key)?.expireAt ?? 0) : expireAt);
+  return integer(1);
 }
 
 export const stringCommands: CommandFamily = {
@@ -141,6 +183,38 @@ export const stringCommands: CommandFamily = {
         const amount = int64(argument!);
         if (amount === INT64_MIN) throw errors.decrementOverflow();
         return addInteger(context, key!, -amount);
+      },
+    },
+    {
+      name: "DELEX",
+      arity: -2,
+      flags: ["write", "fast"],
+      keys: FIRST_KEY,
+      summary: "Removes a key. With a condition, it removes a string only if its value is, or is not, the given one.",
+      syntax: "DELEX key [IFEQ value | IFNE value]",
+      examples: [
+        { run: "SET owner mine", reply: "OK" },
+        { run: "DELEX owner IFEQ yours", reply: "(integer) 0" },
+        { run: "DELEX owner IFEQ mine", reply: "(integer) 1" },
+      ],
+      run: deleteIf,
+    },
+    {
+      name: "DELIFEQ",
+      arity: 3,
+      flags: ["write", "fast"],
+      keys: FIRST_KEY,
+      summary: "Removes a string if it has this value. It is the command of Valkey for DELEX with IFEQ.",
+      syntax: "DELIFEQ key value",
+      examples: [
+        { run: "SET owner mine", reply: "OK" },
+        { run: "DELIFEQ owner yours", reply: "(integer) 0" },
+        { run: "DELIFEQ owner mine", reply: "(integer) 1" },
+      ],
+      run({ keys }, [key, value]) {
+        if (keys.readString(key!) !== value) return integer(0);
+        keys.remove(key!, "del");
+        return integer(1);
       },
     },
     {
@@ -331,6 +405,21 @@ export const stringCommands: CommandFamily = {
       },
     },
     {
+      name: "MSETEX",
+      arity: -4,
+      flags: ["write", "grows"],
+      keys: countedPairs,
+      summary: "Sets several strings atomically, with one expiry. Returns 0 if a key does not meet the condition.",
+      syntax:
+        "MSETEX numkeys key value [key value ...] [NX | XX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
+      examples: [
+        { run: "MSETEX 2 a 1 b 2 EX 60", reply: "(integer) 1" },
+        { run: "MSETEX 2 b 3 c 4 NX", reply: "(integer) 0" },
+        { run: "TTL b", reply: "(integer) 60" },
+      ],
+      run: setAll,
+    },
+    {
       name: "MSETNX",
       arity: -3,
       flags: ["write", "grows"],
@@ -372,12 +461,13 @@ export const stringCommands: CommandFamily = {
       keys: FIRST_KEY,
       summary: "Sets a string. Options add a condition, an expiry, or the previous value as the reply.",
       syntax:
-        "SET key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
+        "SET key value [NX | XX | IFEQ value | IFNE value] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
       examples: [
         { run: "SET city Utrecht", reply: "OK" },
         { run: "SET city Delft NX", reply: "(nil)" },
         { run: "SET city Delft XX GET", reply: '"Utrecht"' },
         { run: "SET lock token NX PX 30000", reply: "OK" },
+        { run: "SET city Gouda IFEQ Delft", reply: "OK" },
       ],
       run: (context, [key, value, ...rest]) => setString(context, "SET", key!, value!, setOptions(rest)),
     },
@@ -477,7 +567,8 @@ function getexOptions(args: Arguments): GetexOptions {
 }
 
 function setOptions(args: Arguments): SetOptions {
-  let condition: "nx" | "xx" | undefined;
+  let condition: string | undefined;
+  let compared: string | undefined;
   let get = false;
   let keepTtl = false;
   let time: { form: TimeForm; argument: string; option: string } | undefined;
@@ -485,11 +576,13 @@ function setOptions(args: Arguments): SetOptions {
     const option = word(args[at]);
     const form = TIME_OPTIONS.get(option);
     if ((option === "nx" || option === "xx") && (condition ?? option) === option) condition = option;
+    else if (COMPARISONS.includes(option) && (condition ?? option) === option && at + 1 < args.length)
+      [condition, compared] = [option, args[++at]];
     else if (option === "get") get = true;
     else if (option === "keepttl" && time === undefined) keepTtl = true;
     else if (form !== undefined && !keepTtl && (time?.option ?? option) === option && at + 1 < args.length)
       time = { form, argument: args[++at]!, option };
     else throw syntaxError();
   }
-  return { condition, get, keepTtl, time };
+  return { compared, condition, get, keepTtl, time };
 }

@@ -6,7 +6,13 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { endProcess, freePorts, RespClient, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 
-const INSTALLED = fileURLToPath(new URL("../../../../../.campaign/redis-7.4/bin/redis-server", import.meta.url));
+const installed = (version: string): string =>
+  fileURLToPath(new URL(`../../../../../.campaign/redis-${version}/bin/redis-server`, import.meta.url));
+const INSTALLED = installed("7.4");
+
+/** For the commands and the clients that are newer than Redis 7.4. `.ci/install` installs it. */
+export const REDIS_8: string = installed("8");
+export const hasRedis8: boolean = existsSync(REDIS_8);
 
 /** Distributions have other versions than the one that Quorate follows. `.ci/run` installs that one in a folder of its own. */
 const REDIS_SERVER = existsSync(INSTALLED) ? INSTALLED : "redis-server";
@@ -32,13 +38,13 @@ export class RedisServer {
     this.#process = child;
   }
 
-  static async start(settings: Readonly<Record<string, string>> = {}): Promise<RedisServer> {
+  static async start(settings: Readonly<Record<string, string>> = {}, program = REDIS_SERVER): Promise<RedisServer> {
     const [port = 0] = await freePorts(1);
     const dir = temporaryDirectory("redis");
     const options = { port, bind: "127.0.0.1", dir, save: "", appendonly: "no", ...settings };
     const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
     const limited = `ulimit -v ${MEMORY_KIB_MAX}; exec "$0" "$@"`;
-    const server = new RedisServer(port, startProcess(["sh", "-c", limited, REDIS_SERVER, ...args]));
+    const server = new RedisServer(port, startProcess(["sh", "-c", limited, program, ...args]));
     await waitUntil(() => server.#serves(), "redis-server");
     return server;
   }

@@ -1,0 +1,64 @@
+// Compares the conditional commands of Redis 8 with a real server, as `redis.test.ts` does for Redis 7.4.
+import { SEED, scaled } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import type { Chance } from "./chance.ts";
+import { compare, type Generator, type Words } from "./compare.ts";
+import { hasRedis8, REDIS_8, RedisServer } from "./redis-server.ts";
+
+const COMMANDS = scaled({ small: 2000, all: 8000, long: 100_000 });
+
+/** Times are far away, have passed, or are invalid, because the two sides have different clocks. */
+const expiry = (chance: Chance): Words =>
+  chance.pick([
+    ...[[], [], ["KEEPTTL"], ["PERSIST"], ["EX", "100000"], ["PX", "200000000"], ["EXAT", "4102444800"]],
+    ...[["PXAT", "4102444800001"], ["EX", "0"], ["EX", "-1"], ["PX", "x"], ["EX", "100000", "KEEPTTL"], ["OTHER"]],
+  ]);
+
+const conditional: Generator = (chance) => {
+  const [key, value] = [() => `k${chance.below(4)}`, () => `v${chance.below(3)}`];
+  const comparison = (): Words => [chance.cased(chance.pick(["IFEQ", "IFNE"])), value()];
+  const counted = (item: () => Words): Words => {
+    const items = chance.some(1, 3, item);
+    return [chance.once(10) ? chance.pick(["0", "x", "1", "2", "5"]) : String(items.length), ...items.flat()];
+  };
+  const field = (): Words => [`f${chance.below(4)}`];
+  const optional = (...words: string[]): Words => (chance.once(2) ? [] : [chance.pick(words)]);
+  const make = chance.weighted<() => Words>(
+    [3, () => ["SET", key(), value(), ...comparison(), ...optional("GET"), ...expiry(chance)]],
+    [3, () => ["DELEX", key(), ...chance.pick([[], comparison(), comparison(), ["IFEQ"], [...comparison(), "x"]])]],
+    [2, () => ["MSETEX", ...counted(() => [key(), value()]), ...optional("NX", "XX"), ...expiry(chance)]],
+    [
+      6,
+      () => [
+        "HSETEX",
+        key(),
+        ...optional("FNX", "FXX"),
+        ...expiry(chance),
+        "FIELDS",
+        ...counted(() => [...field(), value()]),
+      ],
+    ],
+    [3, () => ["HGETEX", key(), ...expiry(chance), "FIELDS", ...counted(field)]],
+    [1, () => ["HGETEX", key(), "FIELDS", ...counted(field), ...expiry(chance)]],
+    [2, () => ["HGETDEL", key(), "FIELDS", ...counted(field)]],
+    [2, () => ["DEL", key()]],
+    [3, () => ["HTTL", key(), "FIELDS", "4", "f0", "f1", "f2", "f3"]],
+    [4, () => [chance.pick(["GET", "HGETALL", "TTL", "TYPE"]), key()]],
+  );
+  return [make()];
+};
+
+it.runIf(hasRedis8).each([2, 3] as const)(
+  "the conditional commands reply as Redis 8 does in RESP%i",
+  async (protocol) => {
+    const { port } = await RedisServer.start({}, REDIS_8);
+    const compared = await compare({
+      port,
+      protocol,
+      generators: [conditional],
+      seed: SEED + protocol,
+      commands: COMMANDS,
+    });
+    expect(compared).toBeGreaterThanOrEqual(COMMANDS);
+  },
+);
