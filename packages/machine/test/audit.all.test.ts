@@ -254,3 +254,16 @@ describe("the audit log", () => {
     expect(entriesOf(steady, "keys")).toHaveLength(2);
   });
 });
+
+it("the trail admin records each flush and each SWAPDB without a rule, except those of a tenant", () => {
+  const driver = withUsers();
+  runAs(driver, "root", "TENANT.SET shop", "USER.SET clerk +@all TENANT shop");
+  const before = summaries(driver, "admin").length;
+  runAs(driver, "clerk", "FLUSHALL");
+  runAs(driver, "ann", "FLUSHALL", "KEYS *", "SWAPDB 0 1", `EVAL "return redis.call('FLUSHDB')" 0`, "FLUSHALL x");
+  expect(summaries(driver, "admin").slice(before)).toEqual([
+    "ann client 0 FLUSHALL ok",
+    "ann client 0 SWAPDB 0 1 ok",
+    "ann script 0 FLUSHDB ok",
+  ]);
+});

@@ -135,7 +135,7 @@ export interface CommandFacts {
   readonly runsScript?: boolean;
   /** For a write that bounds its own work: its limit of steps instead of the cluster's, unless it runs inside another command. */
   readonly stepsMax?: number;
-  /** For an administrative command of a service: its arguments contain no value and no secret, so the audit log records them. */
+  /** For a command of a service that the audit log records: its arguments contain no value and no secret, so the entry has them. */
   readonly hasPublicArguments?: boolean;
   /** In lower case. */
   readonly subcommands?: readonly string[];

@@ -79,7 +79,7 @@ export class Audit implements Watcher {
 
   succeeded(command: TableEntry, words: Arguments): void {
     // Nearly all commands end here.
-    if (command.family !== "panel" && !command.flags.includes("admin")) return;
+    if (command.family !== "panel" && !command.flags.includes("admin") && !command.flags.includes("dangerous")) return;
     if (!isRecorded(command, this.#context)) return;
     const { database } = this.#context.meta;
     append(

@@ -1,6 +1,7 @@
 // The commands that the audit log records when they succeed, and the words of them that it hides.
 
 import type { Arguments } from "../../base/command.ts";
+import { isTenant } from "../../base/database-names.ts";
 import type { BuiltInCommand, KernelContext, TableEntry } from "../../run/kernel-context.ts";
 import { userChanges } from "../users/commands.ts";
 
@@ -30,9 +31,15 @@ function withoutSecrets(name: string, args: Arguments): Arguments {
   return args.map((arg, at) => (secrets.has(at) ? HIDDEN : arg));
 }
 
+/** Whether the command removes or exchanges all keys of a database. */
+const isFlush = ({ flags }: BuiltInCommand): boolean =>
+  flags.includes("dangerous") && flags.includes("write") && !flags.includes("changes-no-keys");
+
 /** A panel with permissions changes its voters by its own vote, so that counts as administration too. */
 export function isRecorded(command: TableEntry, context: KernelContext): boolean {
   if (isAdministration(command)) return !isOfReplicas(command);
+  // A tenant flushes only its own keys, and must not push the entries of administrators out of the trail.
+  if (isFlush(command)) return !isTenant(context.meta.database);
   if (command.family !== "panel" || !command.flags.includes("write")) return false;
   return context.authority.kind === "panel" && context.authority.rules.length > 0;
 }

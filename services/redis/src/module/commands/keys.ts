@@ -165,6 +165,7 @@ export const keyCommands: CommandFamily = {
       name: "SWAPDB",
       arity: 3,
       flags: ["write", "fast", "dangerous"],
+      hasPublicArguments: true,
       growsCaptures: true,
       keys: NO_KEYS,
       summary: "Exchanges the keys of two databases. Connections see the other keys at once.",
