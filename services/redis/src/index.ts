@@ -1,5 +1,6 @@
 // The Redis service.
 import { addressSchema, type Service } from "@quorate/server";
+import { z } from "zod";
 import { redisExtension } from "./connection/handler.ts";
 import { redisModule } from "./module/index.ts";
 import type { RedisSettings } from "./server/redis-server.ts";
@@ -24,6 +25,22 @@ export const redisService: Service<"redis", RedisSettings> = {
         help: "address of this replica for Sentinel clients, if they cannot reach the address that it listens on",
         value: "HOST:PORT",
         schema: addressSchema(1),
+      },
+      {
+        key: "maxclients",
+        help: "number of Redis clients above which this replica refuses further ones",
+        value: "COUNT",
+        fromText: Number,
+        schema: z.int({ error: "give a whole number" }).min(1, { error: "give 1 or more" }),
+        default: "10000",
+      },
+      {
+        key: "timeout",
+        help: "seconds after which an idle Redis client is disconnected, unless it has subscribed; 0: never",
+        value: "SECONDS",
+        fromText: Number,
+        schema: z.int({ error: "give a whole number of seconds" }).min(0, { error: "give 0 or more" }),
+        default: "0",
       },
     ],
     async start({ settings, ...host }) {

@@ -256,7 +256,13 @@ export class RedisClient implements ClientView {
     if (this.#openWrites > 0 && now - this.#writtenAt > stallMs) this.#disconnect("reads-nothing");
     else if (this.heldBytes > 0 && !this.#isPaused && now - this.activeAt > stallMs)
       this.#disconnect("unfinished-request");
-    else if (idleMs > 0 && this.connection.pendingCount === 0 && now - this.activeAt > idleMs) this.#disconnect("idle");
+    else if (idleMs > 0 && now - this.activeAt > idleMs && !this.#isWaiting) this.#disconnect("idle");
+  }
+
+  /** As in Redis, a client that waits for a reply or for messages is not idle. */
+  get #isWaiting(): boolean {
+    const { monitors, subscriptions } = this.#host;
+    return this.connection.pendingCount > 0 || subscriptions.has(this) || monitors.has(this);
   }
 
   /** Reads no more requests, and closes the connection when all received ones are answered. */

@@ -47,6 +47,9 @@ import { Tracking } from "./tracking.ts";
 export interface RedisSettings {
   /** The address that Sentinel clients get for this replica. */
   readonly advertise?: Address | undefined;
+  readonly maxclients?: number | undefined;
+  /** In seconds. */
+  readonly timeout?: number | undefined;
   readonly limits?: Partial<RedisLimits> | undefined;
   /** A write without an outcome after this time is answered as indeterminate. */
   readonly deadlineMs?: number | undefined;
@@ -66,7 +69,8 @@ const EXTRA_CONNECTIONS = 256;
 /** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
 export async function startRedisServer(options: RedisServerOptions): Promise<ClientServer> {
   const requestBytesMax = options.replica.machineConfig.commandBytesMax;
-  const limits = { ...DEFAULT_REDIS_LIMITS, requestBytesMax, ...options.limits };
+  const { maxclients: clientsMax = DEFAULT_REDIS_LIMITS.clientsMax, timeout = 0 } = options;
+  const limits = { ...DEFAULT_REDIS_LIMITS, requestBytesMax, clientsMax, idleMs: 1000 * timeout, ...options.limits };
   const clients = new Clients(options, limits);
   const socketOptions = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
   const accept = (socket: Socket): void => void clients.accept(socket, socket);

@@ -254,6 +254,17 @@ describe("Redis server", () => {
     expect(idle.refusals).toEqual(["idle"]);
   });
 
+  it("applies the settings timeout and maxclients, and keeps an idle subscriber", async () => {
+    useTestClock();
+    const { connect, refusals } = await openTestServer({ maxclients: 2, timeout: 30 });
+    const [subscriber, idle] = [await connect(), await connect()];
+    subscriber.send(["SUBSCRIBE", "news"]);
+    idle.send(["CONFIG", "GET", "timeout", "maxclients"]);
+    expect(await (await connect()).end()).toContain("max number of clients");
+    expect(await idle.end()).toMatch(/maxclients\s+\$1\s+2\s+\$7\s+timeout\s+\$2\s+30/);
+    expect(refusals).toEqual(["too-many-clients", "idle"]);
+  });
+
   it("disconnects the client with the largest buffers beyond heldBytesMax", async () => {
     const { connect, refusals, server } = await openTestServer({ limits: { heldBytesMax: 1_000_000 } });
     const [small, large, observer] = [await connect(), await connect(), await connect()];
