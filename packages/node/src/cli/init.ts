@@ -249,7 +249,7 @@ function connectLines(
     return [
       `When a quorum runs, connect as the administrator ${admin}, and give each member a user for its Redis programs:`,
       `  export QUORATE_URL=${shellWord(url)} QUORATE_CACERT=${shellWord(caFile)} QUORATE_USER=${admin} QUORATE_USER_KEY=${shellWord(keyFile)}`,
-      `  quorate call USER.SET ${name}-app MEMBER ${name} PASSWORD SECRET +@read +@write -@dangerous`,
+      `  quorate call USER.SET ${name}-app MEMBER ${name} PASSWORD SECRET +@all -@dangerous +info +role`,
       `Keep ${ADMIN_KEY_FILE} and ${AUTHORITY_FILES}.key of ${directory} secret, and give them to no member.`,
     ];
   return [

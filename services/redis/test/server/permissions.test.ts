@@ -156,3 +156,12 @@ it("a comparison of a value needs the permission to read its key", async () => {
   expect(replies.filter((reply) => !reply.startsWith("-NOPERM"))).toEqual([]);
   expect([await client.run("MSETEX", "1", "a", "1"), await client.run("DELEX", "a")]).toEqual([":1", ":1"]);
 });
+
+it("a user without a rule for SENTINEL gets addresses, and a client without a user does not", async () => {
+  const { connect } = await openTestServer({ makeAccess: createTestAccess });
+  await (await connect()).run(...setUser("root", "+@all"));
+  await (await signedIn(connect(), "root")).run(...setUser("ann", "+@read"));
+  const ask = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "quorate"];
+  expect(await (await signedIn(connect(), "ann")).run(...ask)).toContain("127.0.0.1");
+  expect(await (await connect()).run(...ask)).toMatch(/^-NOAUTH/);
+});

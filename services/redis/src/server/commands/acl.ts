@@ -129,7 +129,8 @@ function dryRun({ server }: CommandCall, [name = "", ...words]: readonly ByteStr
   if (!arityFits(command, words.length)) return wrongArity(route.name);
   // As in Redis, the answer does not depend on whether the user is enabled.
   const denial = new Permissions({ ...permissions.user, enabled: true }).denialOf(command, words);
-  if (denial === undefined || route.serverCommand?.need === "none") return OK;
+  const need = route.serverCommand?.need;
+  if (denial === undefined || need === "none" || need === "sign-in") return OK;
   const { object, reason } = denial;
   if (reason === "all-keys") return bulk(`This user has no permissions to access all keys, which '${object}' needs`);
   return bulk(`This user has no permissions to ${reason === "command" ? "run" : "access"} the '${object}' ${reason}`);

@@ -64,7 +64,8 @@ export const sentinel: ServerCommand = {
   name: "SENTINEL",
   arity: -2,
   group: "server",
-  need: "rules",
+  // Without it, a client with Sentinel settings cannot connect at all.
+  need: "sign-in",
   summary:
     "Names a replica that serves as the master, under any name, and the other replicas as sentinels. For clients that are configured for Sentinel.",
   syntax: "SENTINEL subcommand [argument ...]",
