@@ -1,7 +1,7 @@
 // TLS certificates of servers. A certificate is checked before it replaces another one, so a running server always has a
 // valid certificate. Open connections keep theirs.
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import type { Server } from "node:net";
+import { isIP, type Server } from "node:net";
 import { createSecureContext, type SecureContextOptions, type TlsOptions, Server as TlsServer } from "node:tls";
 
 /** Certificate chain and private key, as PEM. */
@@ -41,6 +41,12 @@ function problemOf(check: () => unknown): string | undefined {
     const { message, reason } = error as Error & { reason?: string };
     return reason ?? message;
   }
+}
+
+/** Returns a test of whether a client that checks the certificate accepts it for a host name or an IP address. */
+export function hostTestOf({ cert }: ServerTls): (host: string) => boolean {
+  const certificate = new X509Certificate(cert);
+  return (host) => (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 }
 
 /** When the first certificate of the chain expires. */

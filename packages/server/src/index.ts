@@ -10,6 +10,7 @@ export { CallError, type CallOutcome, call, type TryCallOptions, tryCall, type V
 export {
   authorityProblem,
   certificateProblem,
+  hostTestOf,
   type ServerTls,
   showCertificate,
   tlsOptions,

@@ -72,6 +72,7 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Cli
   const { maxclients: clientsMax = DEFAULT_REDIS_LIMITS.clientsMax, timeout = 0 } = options;
   const limits = { ...DEFAULT_REDIS_LIMITS, requestBytesMax, clientsMax, idleMs: 1000 * timeout, ...options.limits };
   const clients = new Clients(options, limits);
+  if (options.tls !== undefined) clients.sentinels.useCertificate(options.tls);
   const socketOptions = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
   const accept = (socket: Socket): void => void clients.accept(socket, socket);
   const server =
@@ -158,6 +159,7 @@ class RedisServer implements ClientServer, ClientControls {
 
   renewCertificate(tls: ServerTls): void {
     showCertificate(this.#server, this.#tls, tls);
+    this.#clients.sentinels.useCertificate(tls);
   }
 
   close(): Promise<void> {

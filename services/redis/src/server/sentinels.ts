@@ -8,7 +8,7 @@
 import { networkInterfaces } from "node:os";
 import type { AuthorIndex } from "@quorate/core";
 import { type ByteString, copyOf } from "@quorate/machine";
-import { type Address, parseAddress, type RunningReplica } from "@quorate/server";
+import { type Address, hostTestOf, parseAddress, type RunningReplica, type ServerTls } from "@quorate/server";
 import { z } from "zod";
 import { SERVICE } from "./name.ts";
 import type { ClientView } from "./server-command.ts";
@@ -41,6 +41,8 @@ export class Sentinels {
   /** The hosts whose master this replica is, with the name that they asked for. The one that asked longest ago is first. */
   readonly #hosts = new Map<string, { readonly address: Address; readonly askedAt: number }>();
   readonly #requests = new Map<string, Promise<readonly Sentinel[]>>();
+  /** Whether the certificate of the server has a host. Without TLS, clients accept each host. */
+  #isCertified: (host: string) => boolean = () => true;
   /** Where the server listens. */
   listen: Address = { host: "", port: 0 };
 
@@ -51,7 +53,20 @@ export class Sentinels {
 
   /** The address of this replica for a client. */
   addressFor({ localAddress }: ClientView): Address {
-    return this.#advertised ?? parseAddress(localAddress) ?? this.listen;
+    return this.#advertised ?? this.#certified(parseAddress(localAddress) ?? this.listen);
+  }
+
+  useCertificate(tls: ServerTls): void {
+    this.#isCertified = hostTestOf(tls);
+  }
+
+  /** A client refuses an address that the certificate lacks. It then gets the host by which the members know this replica. */
+  #certified(address: Address): Address {
+    if (this.#isCertified(address.host)) return address;
+    const replica = this.#replica;
+    const self = replica.epoch.members.find(({ number }) => number === replica.number);
+    const host = self && replica.addressOf(self)?.host;
+    return host !== undefined && this.#isCertified(host) ? { host, port: address.port } : address;
   }
 
   /** The other replicas that have a link and a Redis server now. */
@@ -85,7 +100,7 @@ export class Sentinels {
     const request = this.#trustsMembers ? requestSchema.safeParse(body).data : undefined;
     if (request === undefined) return undefined;
     const asMaster = this.#replica.ready().ready ? this.#renew(request.masterOf) : undefined;
-    return { name: this.#replica.name, address: this.#advertised ?? reachable(this.listen), asMaster };
+    return { name: this.#replica.name, address: this.#advertised ?? this.#certified(reachable(this.listen)), asMaster };
   }
 
   get #trustsMembers(): boolean {

@@ -1,6 +1,9 @@
+import { connect as connectTls } from "node:tls";
+import { issueCertificate, makeAuthority } from "@quorate/replica/open";
 import { RespClient, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
+import { openTestServer } from "./open-server.ts";
 
 it("a replica that lost a link announces itself to Sentinel clients when it has a quorum", async () => {
   const cluster = await startCluster({ durability: "memory", redis: {} });
@@ -93,4 +96,16 @@ it("sentinels follow a replaced master, and trust no member in Byzantine mode", 
   await waitUntil(async () => (await enter()) !== "PREPARING");
   await waitUntil(async () => (await client.run("SET", "a", "1")) === "OK");
   expect([await listed(), await master()]).toEqual([[], address(1)]);
+});
+
+it.each([
+  [["db1.example"], "db1.example"],
+  [["db1.example", "127.0.0.1"], "127.0.0.1"],
+])("a sentinel with a certificate for %j names %s", async (hosts, named) => {
+  const authority = makeAuthority("test", 1);
+  const { port, replica } = await openTestServer({ tls: issueCertificate(authority, { kind: "server", hosts }, 1) });
+  vi.spyOn(replica, "addressOf").mockReturnValue({ host: "db1.example", port: 9001 });
+  const socket = connectTls({ host: "127.0.0.1", port, ca: authority.cert, servername: "db1.example" });
+  socket.write("SENTINEL GET-MASTER-ADDR-BY-NAME quorate\r\nQUIT\r\n");
+  expect((await socket.toArray()).join("").split("\r\n")[2]).toBe(named);
 });
