@@ -14,6 +14,7 @@ import { formatMessage } from "publint/utils";
 import { beforeAll, describe, expect, it, type TestContext } from "vitest";
 import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
 import { readPage } from "../packages/node/test/cli/page-shell.ts";
+import { followServerGuide } from "../packages/node/test/cli/server-guide.ts";
 import { type BuiltPackage, buildPackages, buildStandalone } from "./build.ts";
 import { checkAuction, checkJobRunner } from "./check-examples.ts";
 
@@ -94,8 +95,8 @@ describe("the published packages", () => {
     expect(stdout.trim()).toBe(JSON.parse(readFileSync(join(root, "packages/node/package.json"), "utf8")).version);
   });
 
-  it("form one tarball that installs globally by itself, and runs a closed cluster with stake", async (context) => {
-    needsInstallation(context);
+  /** Installs the tarball for servers as its guide says, and returns the prefix. */
+  async function installStandalone(): Promise<string> {
     const prefix = temporaryDirectory("server");
     const { tarball } = buildStandalone(packages, prefix);
     const [install, , copyUnit] = blocksOf(readPage("docs/server.md"))[1]!.split("\n");
@@ -105,6 +106,17 @@ describe("the published packages", () => {
       cwd: dirname(tarball),
       env: { ...env, npm_config_prefer_offline: "true" },
     });
+    return prefix;
+  }
+
+  it("run a job queue and a lock on the cluster of the guide for servers, also after a kill and a restore", async (context) => {
+    needsInstallation(context);
+    await followServerGuide(join(await installStandalone(), "bin/quorate"));
+  });
+
+  it("form one tarball that installs globally by itself, and runs a closed cluster with stake", async (context) => {
+    needsInstallation(context);
+    const prefix = await installStandalone();
     expect(existsSync(join(prefix, "quorate.service"))).toBe(true);
     const [program, dir, ledger] = [join(prefix, "bin/quorate"), join(prefix, "cluster"), join(prefix, "ledger.json")];
     const [peers, http] = await freePorts(2);

@@ -4,7 +4,7 @@ import { mkdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import { USER_NAME } from "@quorate/machine";
-import type { Subject } from "@quorate/replica/open";
+import type { Certified, Subject } from "@quorate/replica/open";
 import { validUntil } from "@quorate/server";
 import {
   AUTHORITY_FILES,
@@ -55,19 +55,23 @@ Examples:
     .action((user, options) => issue({ kind: "client", user }, user, options, context));
 }
 
+export async function readAuthority(directory: string): Promise<Certified> {
+  const read = (extension: string): Promise<string> => {
+    const path = join(directory, `${AUTHORITY_FILES}.${extension}`);
+    return readFile(path, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
+      throw new UsageError(`${path} cannot be read (${code}); name the --dir of quorate init --secure`);
+    });
+  };
+  return { cert: await read("crt"), key: await read("key") };
+}
+
 async function issue(
   subject: Subject,
   name: string,
   options: { readonly authority: string; readonly out: string; readonly days: number },
   context: Context,
 ): Promise<void> {
-  const read = (extension: string): Promise<string> => {
-    const path = join(options.authority, `${AUTHORITY_FILES}.${extension}`);
-    return readFile(path, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
-      throw new UsageError(`${path} cannot be read (${code}); name the --dir of quorate init --secure`);
-    });
-  };
-  const authority = { cert: await read("crt"), key: await read("key") };
+  const authority = await readAuthority(options.authority);
   const [cert, key] = [join(options.out, `${name}.crt`), join(options.out, `${name}.key`)];
   const found = [cert, key].find(existsSync);
   if (found !== undefined) throw new UsageError(`${found} exists; name another folder with --out`);

@@ -32,7 +32,7 @@ import {
   wholeNumber,
 } from "./base/options.ts";
 import { memberColumns, printSize } from "./base/text.ts";
-import { hostName, userName } from "./certificate.ts";
+import { hostName, readAuthority, userName } from "./certificate.ts";
 import { keySourceOf, withKeyOptions } from "./encryption.ts";
 import { PEER_PORT } from "./local/cluster-files.ts";
 
@@ -93,7 +93,8 @@ export function addRestore(program: Command, context: Context): void {
 The new cluster has the keys, users, locks, sessions, ledger and feature level of the backup, and new members and keys of
 members. Its folder of each member also contains the backup, which the member reads at its first start.
 Without --value-mib, the largest value has the same size as in the old cluster.
-With --secure, the new administrator replaces a user of the same name in the backup.
+With --secure, the new administrator replaces a user of the same name in the backup. Add --authority with the
+folder of the old cluster, so that clients keep their ca.crt and their certificates.
 An encrypted backup needs its key. Each member then gets that option as a setting, and encrypts its data.
 With a key, a backup without encryption is refused; see quorate encryption backups --help.
 See quorate init --help for the options and the files.
@@ -129,6 +130,11 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
     .option("--etcd", "also serve the etcd API")
     .option("--admin <name>", "with --secure: the name of the administrator (default: admin)", userName)
     .option("--hosts <name,...>", "with --secure: further names of all members, as of a load balancer", list(hostName))
+    .option(
+      "--authority <dir>",
+      "with --secure: keep the authority (ca.crt, ca.key) of this folder of an earlier cluster",
+      text,
+    )
     .option("--crash <stake>", "stake that may crash (default: the most that --byzantine allows)", wholeStake)
     .option("--byzantine <stake>", "stake that may be Byzantine", wholeStake, 0)
     .option(
@@ -155,7 +161,7 @@ async function createCluster(
   content: Pick<NewClusterOptions, "backup" | "encryption" | "services">,
 ): Promise<void> {
   const directory = resolve(dir);
-  const secure = secureOptions(options);
+  const secure = await secureOptions(options);
   const members = readMembers(words, secure !== undefined, options, stakes);
   const crash = options.crash ?? defaultCrash(totalStake(members.map(({ stake }) => stake)), byzantine);
   const fault = { crash, byzantine };
@@ -222,13 +228,18 @@ async function createCluster(
   context.stdout(lines.join("\n"));
 }
 
-function secureOptions({
+async function secureOptions({
   admin,
+  authority,
   hosts,
   secure,
-}: Pick<ClusterOptions, "admin" | "hosts" | "secure">): SecureOptions | undefined {
-  if (secure) return { admin: admin ?? "admin", hosts: hosts ?? [] };
-  if (admin !== undefined || hosts !== undefined) throw new UsageError("--admin and --hosts need --secure; add it");
+}: Pick<ClusterOptions, "admin" | "authority" | "hosts" | "secure">): Promise<SecureOptions | undefined> {
+  if (secure) {
+    const kept = authority === undefined ? undefined : await readAuthority(authority);
+    return { admin: admin ?? "admin", hosts: hosts ?? [], authority: kept };
+  }
+  if ((admin ?? hosts ?? authority) !== undefined)
+    throw new UsageError("--admin, --hosts and --authority need --secure; add it");
   return undefined;
 }
 

@@ -25,6 +25,8 @@ export interface SecureOptions {
   readonly admin: string;
   /** Names of all replicas besides their own, such as that of a load balancer. */
   readonly hosts: readonly string[];
+  /** That of an earlier cluster, which clients already trust. Default: a new one. */
+  readonly authority?: Certified | undefined;
 }
 
 export interface Credentials {
@@ -44,12 +46,14 @@ export const keyAdministrator = (name: string, { publicKey }: KeyPair): readonly
   "+@all",
 ];
 
-export async function makeCredentials({ admin, hosts }: SecureOptions, isByzantine: boolean): Promise<Credentials> {
+export async function makeCredentials(options: SecureOptions, isByzantine: boolean): Promise<Credentials> {
+  const { admin, hosts } = options;
   const { issueCertificate, makeAuthority } = await import("@quorate/replica/open");
   const token = randomBytes(32).toString("hex");
   const key = isByzantine ? makeKeyPair() : undefined;
   // Clients that trust several clusters find the authority by its name.
-  const authority = makeAuthority(`Quorate authority ${randomBytes(4).toString("hex")}`, AUTHORITY_DAYS);
+  const authority =
+    options.authority ?? makeAuthority(`Quorate authority ${randomBytes(4).toString("hex")}`, AUTHORITY_DAYS);
   return {
     // A backup may have a user of this name.
     users: [key ? keyAdministrator(admin, key) : [admin, "RESET", "TOKENHASH", tokenHash(token), "+@all"]],

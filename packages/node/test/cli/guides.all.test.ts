@@ -52,8 +52,8 @@ it("the cluster of the guides for operators is examined, rebuilt, backed up and 
 });
 
 it.runIf(hasTlsClient)("the guide for servers gives a closed cluster, and a fourth server joins", async () => {
-  // `scripts/pack.all.test.ts` builds and installs. The page marks the commands for systemd and `scp` as not tested.
-  const page = blocks("docs/server.md", "build", "install", "create", "enable", "connect", "join");
+  // `scripts/pack.all.test.ts` builds, installs and restores. The page marks the commands for systemd and `scp` as not tested.
+  const page = blocks("docs/server.md", "build", "install", "create", "enable", "connect", "join", "restore");
   const shell = await openShell();
   const copies = Object.fromEntries([..."abc"].map((name, at) => [`root@10.0.0.${at + 1}:/var/lib/quorate`, name]));
   await shell.run(page.create, { names: { scp: "cp", ...copies } });

@@ -9,6 +9,7 @@ import { expect } from "vitest";
 
 const WAIT_MS = 240_000;
 const MACHINES = 5;
+export const HOST_NAMES: string = new URL("host-names.mjs", import.meta.url).href;
 /** An address, or the options of `redis-cli`. */
 const ADDRESS = /(?:10\.0\.0\.(\d)|0\.0\.0\.0|127\.0\.0\.1)(:| -p )([789]00)1\b/g;
 
@@ -24,18 +25,32 @@ interface Place {
 
 export const readPage = (path: string): string => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8");
 
-export async function openShell() {
+interface ShellOptions {
+  /** The path of an installed `quorate`. Default: the command of the workspace. */
+  readonly program?: string;
+  /** The machines become `db1.example.com` and so on, at addresses that no certificate has. Only Node.js resolves these names. */
+  readonly hasHostNames?: boolean;
+}
+
+export async function openShell({ hasHostNames = false, program }: ShellOptions = {}) {
   const [directory, bin, offset] = [temporaryDirectory("page"), temporaryDirectory("bin"), await freeOffset(MACHINES)];
-  const [node, entry] = await quorateCommand();
+  const [node, entry] = program === undefined ? await quorateCommand() : [process.execPath, program];
   writeFileSync(join(bin, "quorate"), `#!/bin/sh\nexec "${node}" "${entry}" "$@"\n`, { mode: 0o755 });
   /** `base` is 7000 for Redis, 8000 for HTTP, and 9000 for peers. */
   const port = (base: number, machine = 1): number => base + offset + machine;
+  const hostOf = (machine: string | undefined): string =>
+    hasHostNames && machine !== undefined ? `db${machine}.example.com` : "127.0.0.1";
 
-  function launch(script: string, { env, folder = ".", machine = 1, names = {} }: Place) {
-    const text = Object.entries(names)
+  function translate(script: string, { machine = 1, names = {} }: Place = {}): string {
+    return Object.entries(names)
       .reduce((text, [name, value]) => text.replaceAll(name, value), script)
-      .replace(ADDRESS, (_, host, sign, base) => `127.0.0.1${sign}${port(10 * base, Number(host ?? machine))}`)
-      .replace(/10\.0\.0\.\d/g, "127.0.0.1");
+      .replace(ADDRESS, (_, host, sign, base) => `${hostOf(host)}${sign}${port(10 * base, Number(host ?? machine))}`)
+      .replace(/10\.0\.0\.(\d)/g, (_, host) => hostOf(host));
+  }
+
+  function launch(script: string, place: Place) {
+    const { env, folder = ".", machine = 1 } = place;
+    const [text, listen] = [translate(script, place), hasHostNames ? `127.0.1.${machine}` : "127.0.0.1"];
     const child = startProcess(["sh", "-ec", text], {
       cwd: resolve(directory, folder),
       stdio: ["ignore", "pipe", "pipe"],
@@ -43,10 +58,11 @@ export async function openShell() {
         ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(QUORATE_|INIT_CWD)/.test(name))),
         PATH: `${bin}:${process.env["PATH"]}`,
         // These variables replace the default ports.
-        QUORATE_REDIS_LISTEN: `127.0.0.1:${port(7000, machine)}`,
-        QUORATE_HTTP_LISTEN: `127.0.0.1:${port(8000, machine)}`,
-        QUORATE_PEERS_LISTEN: `127.0.0.1:${port(9000, machine)}`,
+        QUORATE_REDIS_LISTEN: `${listen}:${port(7000, machine)}`,
+        QUORATE_HTTP_LISTEN: `${listen}:${port(8000, machine)}`,
+        QUORATE_PEERS_LISTEN: `${listen}:${port(9000, machine)}`,
         QUORATE_URL: `http://127.0.0.1:${port(8000, machine)}`,
+        ...(hasHostNames && { NODE_OPTIONS: `--import=${HOST_NAMES}` }),
         ...env,
       },
     });
@@ -59,6 +75,7 @@ export async function openShell() {
     directory,
     offset,
     port,
+    translate,
 
     /** Returns both outputs. */
     async run(script: string, place: Place & { readonly exitCode?: number } = {}): Promise<string> {
@@ -77,7 +94,7 @@ export async function openShell() {
       const describe = () => `${script}\n${output()}`;
       await waitUntil(() => until.test(output()) || child.exitCode !== null, describe, WAIT_MS);
       expect(child.exitCode, describe()).toBeNull();
-      return { output, stop };
+      return { output, stop, kill: () => endProcess(child, "SIGKILL") };
     },
   };
 }
