@@ -46,8 +46,10 @@ import { createFirstUsers } from "./features/users/first-users.ts";
 import { lacksKeyAdministrator } from "./features/users/trust.ts";
 import { foundFirstOperators } from "./features/votes/operators.ts";
 import { type PollStats, pollStats } from "./features/votes/polls.ts";
+import { dataBytes } from "./keys/databases.ts";
 import { type DerivedIndexStats, isCapture } from "./keys/derived-indexes.ts";
 import { isEvicting } from "./keys/eviction.ts";
+import type { KeyCounts } from "./keys/keyspace.ts";
 import { DeadlinePassed } from "./keys/keyspace.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import {
@@ -107,6 +109,10 @@ const CAUSE_LENGTH_MAX = 500;
 /** Counts for monitoring. */
 export interface Stats {
   readonly keys: number;
+  /** The size of keys and values, its limit (0: none), and the keys that the cluster has removed because of the limit. */
+  readonly data: { readonly bytes: number; readonly bytesMax: number; readonly evicted: number };
+  /** Since this machine was opened. */
+  readonly keyCounts: Readonly<KeyCounts>;
   /** Locks, semaphores and elections with holders or waiters. They are also counted as keys. */
   readonly leases: number;
   readonly sessions: number;
@@ -287,6 +293,8 @@ export class Machine {
       databases.reduce((count, database) => count + database[field], 0);
     return {
       keys: sum("keyCount"),
+      data: { bytes: dataBytes(meta), bytesMax: meta.dataBytesMax, evicted: meta.evictedCount },
+      keyCounts: { ...this.#reader.keys.counts },
       leases: sum("leaseCount"),
       sessions: meta.sessionCount,
       scripts: this.#reader.scripts.count,

@@ -115,6 +115,8 @@ export interface KeyPage<Position> {
   readonly next: Position;
 }
 
+export type KeyCounts = Record<"hits" | "misses" | "expired", number>;
+
 const PAGE_KEYS_MAX = 1024;
 
 export class Keyspace {
@@ -145,6 +147,8 @@ export class Keyspace {
   };
   /** The wall clock of a query; undefined while commits are applied. */
   wall: Millis | undefined;
+  /** For monitoring, and no part of the state: keys that queries found and missed, and keys that were removed at their expiry. */
+  readonly counts: KeyCounts = { hits: 0, misses: 0, expired: 0 };
 
   constructor({ batch, budget, headers, meta, log, deadlines, garbage, derivedIndexes }: KeyspaceParts) {
     this.#derivedIndexes = derivedIndexes;
@@ -181,7 +185,9 @@ export class Keyspace {
   /** The entry of a key, or undefined if the key is missing. */
   read(key: ByteString): KeyEntry | undefined {
     const entry = this.#headers.get(key);
-    return entry && this.#live(key, entry);
+    const live = entry && this.#live(key, entry);
+    if (this.wall !== undefined) this.counts[live === undefined ? "misses" : "hits"]++;
+    return live;
   }
 
   /** As `read`, but it also returns an expired key, and never removes one. So the hook of a change may call it. */
@@ -546,6 +552,7 @@ export class Keyspace {
     const hasExpired = end === entry.expireAt;
     if (!hasExpired) this.#log.record(FIELDS_EXPIRED, this.#nameOf(key), "changed");
     this.remove(key, hasExpired ? "expired" : "del");
+    if (hasExpired) this.counts.expired++;
     return undefined;
   }
 

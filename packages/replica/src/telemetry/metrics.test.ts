@@ -41,6 +41,8 @@ function metrics() {
     stats: () => ({
       derivedIndexes: { count: 1, bytes: 100 },
       keys: 7,
+      data: { bytes: 500, bytesMax: 600, evicted: 8 },
+      keyCounts: { hits: 9, misses: 10, expired: 11 },
       leases: 2,
       sessions: 3,
       scripts: 0,
@@ -155,6 +157,12 @@ describe("createMetrics", () => {
     expect(value(second, 'quorate_mode{mode="normal"}')).toBe(0);
     expect(value(second, 'quorate_mode{mode="recovering"}')).toBe(1);
     expect(second).not.toContain("quorate_client_connections{");
+  });
+
+  it("reports the size of the data, its limit, and what happens to keys", async () => {
+    const text = await scrape(metrics());
+    const names = "data_bytes data_limit_bytes keys_evicted_total key_hits_total key_misses_total keys_expired_total";
+    expect(names.split(" ").map((name) => value(text, `quorate_${name}`))).toEqual([500, 600, 8, 9, 10, 11]);
   });
 
   it("counts events, and reports the totals of the transport", async () => {

@@ -32,13 +32,19 @@ export function addProcessMetrics({ gauge, counterOf }: Instruments): void {
 
 /** `stats` returns undefined while there is no state. */
 export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => Stats | undefined): void {
-  const count = (name: string, help: string, read: (stats: Stats) => number): void => {
-    gauge(name, help, (set) => {
-      const current = stats();
-      if (current !== undefined) set(read(current));
-    });
+  const of = (read: (stats: Stats) => number) => (set: SetValue) => {
+    const current = stats();
+    if (current !== undefined) set(read(current));
   };
+  const count = (name: string, help: string, read: (stats: Stats) => number): void => gauge(name, help, of(read));
   count("keys", "Keys of all types.", ({ keys }) => keys);
+  count("data_bytes", "Size of the keys and values, as `maxmemory` counts it.", ({ data }) => data.bytes);
+  count("data_limit_bytes", "The setting `maxmemory`; 0 without a limit.", ({ data }) => data.bytesMax);
+  const total = (name: string, help: string, read: (stats: Stats) => number): void => counterOf(name, help, of(read));
+  total("keys_evicted_total", "Keys that the whole cluster has removed at `maxmemory`.", ({ data }) => data.evicted);
+  total("keys_expired_total", "Keys that have expired.", ({ keyCounts }) => keyCounts.expired);
+  total("key_hits_total", "Keys that reads of this replica have found.", ({ keyCounts }) => keyCounts.hits);
+  total("key_misses_total", "Keys that reads of this replica have not found.", ({ keyCounts }) => keyCounts.misses);
   count("leases", "Locks, semaphores and elections that are held or waited for.", ({ leases }) => leases);
   count("sessions", "Open client sessions.", ({ sessions }) => sessions);
   count(

@@ -13,7 +13,6 @@ export const isReplicated = (name: string): name is ReplicatedParameter =>
 export interface MemoryLimit extends Readonly<Record<ReplicatedParameter, string>> {
   /** Size of keys and values. */
   readonly dataBytes: number;
-  readonly evictedKeys: number;
 }
 
 /** Without a limit while the state cannot be read. */
@@ -28,7 +27,6 @@ export function readLimit(replica: RunningReplica): MemoryLimit {
     maxmemory: String(numberAt(0)),
     "maxmemory-policy": items[1]?.kind === "bulk" ? items[1].value : "noeviction",
     dataBytes: numberAt(2),
-    evictedKeys: numberAt(3),
   };
 }
 

@@ -453,7 +453,11 @@ class Clients implements ClientHost {
   }
 
   #checkClients(): void {
+    const { coarseNow: before, statistics } = this;
     this.coarseNow = performance.now();
+    const commands = statistics.commandsProcessed - statistics.commandsBefore;
+    statistics.commandsPerSecond = Math.round((1000 * commands) / Math.max(SWEEP_MS, this.coarseNow - before));
+    statistics.commandsBefore = statistics.commandsProcessed;
     this.tracking.check();
     this.sentinelEvents.check();
     this.subscriptions.counts.refill();

@@ -150,6 +150,9 @@ export interface ServerStatistics {
   connectionsReceived: number;
   connectionsRejected: number;
   commandsProcessed: number;
+  /** The rate in about the last second, and `commandsProcessed` at its end. */
+  commandsPerSecond: number;
+  commandsBefore: number;
   errorReplies: number;
   /** By code, such as `WRONGTYPE`. */
   errors: Map<string, number>;
@@ -164,6 +167,8 @@ export function newStatistics(): ServerStatistics {
     connectionsReceived: 0,
     connectionsRejected: 0,
     commandsProcessed: 0,
+    commandsPerSecond: 0,
+    commandsBefore: 0,
     errorReplies: 0,
     errors: new Map(),
     inputBytes: 0,

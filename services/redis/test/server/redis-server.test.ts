@@ -533,6 +533,22 @@ describe("Redis server", () => {
     expect(await client.run("CONFIG", "GET", ...Array<string>(33).fill(endless))).toMatch(/^-ERR /);
   });
 
+  it("counts hits, misses, expired keys and the rate of commands in INFO", async () => {
+    const { connect } = await openTestServer();
+    const client = await connect();
+    const field = async (name: string) => Number(new RegExp(`${name}:(\\d+)`).exec(await client.run("INFO"))![1]);
+    await client.run("SET", "a", "1");
+    await client.run("HSET", "hash", "field", "1");
+    for (const words of ["GET a", "GET b", "MGET a b c", "HGET hash other", "EXISTS d"])
+      await client.run(...words.split(" "));
+    expect([await field("keyspace_hits"), await field("keyspace_misses")]).toEqual([3, 4]);
+    await client.run("SET", "short", "1", "PX", "1");
+    await waitUntil(async () => (await client.run("GET", "short")) !== '"1"');
+    await client.run("SET", "a", "2");
+    expect(await field("expired_keys")).toBe(1);
+    await waitUntil(async () => (await field("instantaneous_ops_per_sec")) > 0);
+  });
+
   it("limits the data of all replicas with CONFIG SET maxmemory", async () => {
     const { connect } = await openTestServer();
     const client = await connect();

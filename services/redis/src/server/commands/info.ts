@@ -1,7 +1,7 @@
 // INFO: the sections and fields of Redis, and a section `quorate`. Fields of features that Quorate does not have contain what
 // an ordinary Redis server reports, because some programs refuse to work without them.
 
-import { bytesOf, DATABASES, databaseAt, locatedWords, utf8 } from "@quorate/machine";
+import { bytesOf, DATABASES, databaseAt, locatedWords, type Stats, utf8 } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
 import { REDIS_VERSION } from "../../module/version.ts";
 import { readLimit } from "../memory-limit.ts";
@@ -100,14 +100,22 @@ const persistence: Section = ({ replica }) => {
   };
 };
 
+const keyFields = (stats: Stats | undefined): Fields => ({
+  expired_keys: stats?.keyCounts.expired ?? 0,
+  evicted_keys: stats?.data.evicted ?? 0,
+  keyspace_hits: stats?.keyCounts.hits ?? 0,
+  keyspace_misses: stats?.keyCounts.misses ?? 0,
+});
+
 const stats: Section = ({ replica, statistics, subscriptions, tracking: { counts } }) => ({
   total_connections_received: statistics.connectionsReceived,
   total_commands_processed: statistics.commandsProcessed,
+  instantaneous_ops_per_sec: statistics.commandsPerSecond,
   total_net_input_bytes: statistics.inputBytes,
   total_net_output_bytes: statistics.outputBytes,
   rejected_connections: statistics.connectionsRejected,
   total_error_replies: statistics.errorReplies,
-  evicted_keys: readLimit(replica).evictedKeys,
+  ...keyFields(replica.stats()),
   pubsub_channels: subscriptions.counts.localSize("channel"),
   pubsub_patterns: subscriptions.counts.localSize("pattern"),
   tracking_total_keys: counts.keys,
