@@ -24,7 +24,7 @@ import {
 } from "@quorate/server";
 import { printGenesis } from "../config/genesis-file.ts";
 import { type AdditionalModules, allModules, EXTENSIONS } from "../services/services.ts";
-import { type ServersOptions, startServers } from "./start-servers.ts";
+import { type ServerOptions, type ServersOptions, startServers } from "./start-servers.ts";
 
 export interface ReplicaOptions
   extends AdditionalModules,
@@ -116,7 +116,13 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
       });
     },
   });
+  const shown = new Map<string, ServerTls>();
+  for (const { name } of opened) {
+    const { tls } = servers[name] as ServerOptions;
+    if (tls !== undefined) shown.set(name, tls);
+  }
   metrics.watch({
+    certificates: shown,
     status: () => replica.status(),
     stats: () => replica.stats(),
     transport: () => transport?.facts(),
@@ -130,6 +136,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
         const server = opened.find((one) => one.name === name);
         if (server === undefined) throw new TypeError(`this replica has no server ${name}`);
         server.renewCertificate(tls);
+        shown.set(name, tls);
       }
     },
   });

@@ -180,6 +180,12 @@ it("a replica follows exchanged links to its certificates, and keeps them while 
 
   await logsTwice("certificate reloaded", () => mount("..4", second, other.cert));
   expect(await serials()).toEqual([second.cert, second.cert]);
+  const scrape = await open(http);
+  let metrics = "";
+  scrape.socket.on("data", (text) => (metrics += text));
+  await scrape.ask(`GET /metrics HTTP/1.0\r\nhost: localhost\r\nauthorization: Bearer ${token}\r\n`);
+  const end = Date.parse(new X509Certificate(second.cert).validTo) / 1000;
+  await expect.poll(() => metrics).toContain(`quorate_certificate_expiry_time_seconds{server="redis"} ${end}\n`);
   expect(await reads(issueCertificate(other, { kind: "client", user: "admin" }, 1))).toEqual(SERVED);
   expect(await reads({ ...client("admin"), session: old.session() })).toEqual(REFUSED);
   expect(await old.ask(`AUTH ${token}`)).toBe("+OK\r\n");

@@ -14,7 +14,8 @@ import {
 import { removeSuperseded } from "@quorate/replica/internals";
 import { openSurvivor } from "@quorate/replica/open";
 import { SILENT } from "@quorate/server";
-import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it, onTestFinished } from "vitest";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/run/local-cluster.ts";
 import { allModules } from "../../src/services/services.ts";
@@ -229,6 +230,17 @@ it("a member alone rebuilds a corrupt state from its complete log", async () => 
   const replica = await cluster.start(0);
   await cluster.ready();
   expect(replyValue(await read(replica, "GET name"))).toBe("corrupt-me");
+});
+
+it("the metrics of a replica show that it has rebuilt its state", async () => {
+  const cluster = await startProcessCluster({ replicas: 1 });
+  const metrics = async () => (await fetch(`${cluster.httpUrl(0)}/metrics`)).text();
+  await (await RespClient.connect(cluster.redisPort(0))).run("SET", "name", "corrupt-me");
+  expect(await metrics()).toContain("\nquorate_state_rebuilds_total 0\n");
+  await cluster.stop(0);
+  flip(join(cluster.directoryOf(0), "data", "state-1", "data.mdb"), "corrupt-me");
+  await cluster.start(0);
+  await expect.poll(metrics).toContain("\nquorate_state_rebuilds_total 1\n");
 });
 
 it("a backup without data is refused", async () => {

@@ -28,9 +28,10 @@ export interface Instance extends OpenedState {
 
 export async function openInstance(options: InstanceOptions): Promise<Instance> {
   const { distrust, logger } = options;
-  if (distrust?.part === "state")
+  if (distrust?.part === "state") {
     logger.error({ why: distrust.why }, "the state cannot be used; the replica keeps its log, and rebuilds the state");
-  else if (distrust !== undefined)
+    options.observer.discardedState();
+  } else if (distrust !== undefined)
     logger.error({ why: distrust.why }, "the data cannot be used; the replica rebuilds them from the other members");
   try {
     return await open(options);

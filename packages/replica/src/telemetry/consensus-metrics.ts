@@ -52,6 +52,7 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
     "divergence_total",
     "Times that the replica stopped, because other members have another log or state.",
   );
+  const rebuilds = counter("state_rebuilds_total", "Times that the replica has discarded a state that it cannot use.");
   let stalledMs = 0;
   gauge(
     "stalled_seconds",
@@ -81,5 +82,6 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
       stalledMs = forMs;
     },
     diverged: () => divergence.inc(),
+    discardedState: () => rebuilds.inc(),
   };
 }

@@ -1,13 +1,14 @@
 // The metrics of a replica. Its servers add their own with `instruments`. docs/reference/metrics.md lists all.
 import type { StatusReport } from "@quorate/client/api";
 import type { Stats } from "@quorate/machine";
-import type { Instruments } from "@quorate/server";
+import type { Instruments, ServerTls } from "@quorate/server";
 import type { TransportFacts } from "../transport/facts.ts";
 import { consensusMetrics } from "./consensus-metrics.ts";
 import { Figures } from "./figures.ts";
 import { createInstruments } from "./instruments.ts";
 import type { ReplicaObserver } from "./observer.ts";
 import {
+  addCertificateMetrics,
   addDiskMetrics,
   addProcessMetrics,
   addStateMetrics,
@@ -23,6 +24,8 @@ export interface MetricsSources {
   stats(): Stats | undefined;
   /** Undefined while no transport is open. */
   transport(): TransportFacts | undefined;
+  /** What the servers use now, by their names. */
+  readonly certificates?: ReadonlyMap<string, ServerTls>;
   /** The data directory, if there is one. */
   readonly directory?: string;
 }
@@ -44,7 +47,7 @@ export function createMetrics(): Metrics {
     observer: observedBy(consensusMetrics(instruments), figures.observer),
     instruments,
     stop: () => figures.stop(),
-    watch({ stats, directory, status, transport }) {
+    watch({ certificates = new Map(), stats, directory, status, transport }) {
       figures.start({
         stats,
         status,
@@ -54,6 +57,7 @@ export function createMetrics(): Metrics {
       addStatusMetrics(instruments, oncePerScrape(status));
       addStateMetrics(instruments, oncePerScrape(stats));
       addTransportMetrics(instruments, transport);
+      addCertificateMetrics(instruments, certificates);
     },
   };
 }

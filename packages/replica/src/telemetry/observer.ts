@@ -17,6 +17,8 @@ export interface ReplicaObserver {
   stalled(forMs: number): void;
   /** The log or the state differs from that of other members. */
   diverged(): void;
+  /** The state cannot be used, so the replica builds a new one. */
+  discardedState(): void;
 }
 
 export const NO_OBSERVER: ReplicaObserver = {
@@ -29,4 +31,5 @@ export const NO_OBSERVER: ReplicaObserver = {
   postponed() {},
   stalled() {},
   diverged() {},
+  discardedState() {},
 };

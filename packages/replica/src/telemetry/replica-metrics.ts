@@ -3,7 +3,7 @@ import { readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberReport, StatusReport, TransferReport } from "@quorate/client/api";
 import type { Stats } from "@quorate/machine";
-import type { Instruments, SetValue } from "@quorate/server";
+import { type Instruments, type ServerTls, type SetValue, validUntil } from "@quorate/server";
 import { type PeerFacts, peersByName, type TransportFacts } from "../transport/facts.ts";
 import { eventLoopLag } from "./event-loop-lag.ts";
 
@@ -118,6 +118,17 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
     "audit_trimmed_total",
     "Entries that the audit log has dropped at its size limit.",
     ({ first }) => first - 1,
+  );
+}
+
+export function addCertificateMetrics({ gauge }: Instruments, certificates: ReadonlyMap<string, ServerTls>): void {
+  gauge(
+    "certificate_expiry_time_seconds",
+    "End of the certificate that a server shows, in seconds since 1970.",
+    (set) => {
+      for (const [server, tls] of certificates) set(Date.parse(validUntil(tls)) / 1000, { server });
+    },
+    ["server"],
   );
 }
 
