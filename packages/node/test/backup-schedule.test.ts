@@ -32,6 +32,8 @@ it("a replica makes a backup when the last one is old enough, and keeps the newe
     const { instruments } = createMetrics();
     await schedule(instruments)();
     expect((await instruments.scrape()).text).toContain('quorate_backup_overdue_seconds{place="directory"} 0\n');
+    const time = Date.parse(newest!.replace(/^quorate-(.*T\d\d)-(\d\d)-(\d\dZ).*/, "$1:$2:$3"));
+    expect((await instruments.scrape()).text).toContain(`backup_time_seconds{place="directory"} ${time / 1000}\n`);
     expect(readdirSync(directory)).toHaveLength(3);
   } finally {
     await cluster.close();

@@ -29,6 +29,8 @@ export interface Instruments {
   scrape(): Promise<{ readonly contentType: string; readonly text: string }>;
   /** The samples of the last hour that are newer than a Unix time; undefined while the replica starts. */
   figures(after: number): FiguresReport | undefined;
+  /** A backup of this Unix time exists. The figures name the newest one. */
+  noteBackup(time: number): void;
 }
 
 /** Returns a function that counts a request or a connection that the server refused. */

@@ -400,6 +400,7 @@ const figuresReport = z.strictObject({
   member: z.string(),
   version: z.exactOptional(z.string()),
   freeBytes: z.exactOptional(z.number()),
+  backupTime: z.exactOptional(whole),
   events: z.exactOptional(listOf(clusterEvent)),
   ready: z.boolean(),
   mode: z.enum(MODES),

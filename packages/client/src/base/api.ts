@@ -431,6 +431,8 @@ export interface FiguresReport {
   readonly version?: string;
   /** On the file system of the data directory; missing if it cannot be read. */
   readonly freeBytes?: number;
+  /** Of the newest scheduled backup of this replica, in Unix milliseconds; missing if it has none. */
+  readonly backupTime?: number;
   /** The newest events since the replica started, oldest first. */
   readonly events?: readonly ClusterEvent[];
   readonly ready: boolean;

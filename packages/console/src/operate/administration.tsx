@@ -4,6 +4,7 @@ import type { ClientsReport, JsonReply, JsonWord } from "@quorate/client/api";
 import { toHex } from "@quorate/core";
 import { useEffect } from "preact/hooks";
 import { download, fieldsOf, remove, request, run, signingFetch } from "../cluster/api.ts";
+import { replicas } from "../cluster/live.ts";
 import { LEASES } from "../data/lease.tsx";
 import { duration, milliseconds, timeOfDay } from "../format.ts";
 import { t } from "../preferences.ts";
@@ -497,6 +498,18 @@ function NewTenant() {
   );
 }
 
+function lastBackup(): string {
+  const [newest] = replicas.value
+    .flatMap(({ figures, name }) => (figures?.backupTime === undefined ? [] : { name, time: figures.backupTime }))
+    .sort((one, other) => other.time - one.time);
+  if (newest === undefined) return t("No member reports a scheduled backup.", "没有成员报告定时备份。");
+  const [time, age] = [new Date(newest.time).toLocaleString("en-GB"), duration(Math.max(0, Date.now() - newest.time))];
+  return t(
+    `Last scheduled backup: ${time}, ${age} ago, by ${newest.name}.`,
+    `最近一次定时备份：${time}（${age} 前），由 ${newest.name} 完成。`,
+  );
+}
+
 function Backup() {
   const state = useSignal<"ready" | "loading">("ready");
   const problem = useSignal("");
@@ -523,6 +536,7 @@ function Backup() {
           "该文件包含当前的全部数据和用户。使用“quorate restore”可由此创建新集群。",
         )}
       </p>
+      <p>{lastBackup()}</p>
       <p>
         <button type="button" disabled={state.value === "loading"} onClick={() => void save()}>
           {state.value === "loading" ? t("Loading …", "加载中 …") : t("Download a backup", "下载备份")}

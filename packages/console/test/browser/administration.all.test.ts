@@ -1,8 +1,9 @@
 // The page Administration in Chromium, against a real cluster. Skipped if Chromium is not installed.
 import { fileURLToPath } from "node:url";
 import { defineModule, type Module } from "@quorate/machine";
-import { atScale } from "@quorate/test-kit";
+import { atScale, RespClient, temporaryDirectory } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 import { buildConsole } from "../../../../scripts/console.mjs";
 import { findChromium } from "../../../client/test/browser/chromium.ts";
@@ -69,4 +70,19 @@ it.skipIf(chromium === undefined)("the console lists suspended work with its err
   await console.close();
   // A cluster in this process has no instruments, so it refuses the requests for figures.
   expect(console.problems.filter((text) => !text.includes("status of 503"))).toEqual([]);
+});
+
+it.skipIf(chromium === undefined)("the console shows the last backup and slow commands", async () => {
+  const [cluster, browser] = await Promise.all([startProcessCluster({ replicas: 1 }), openBrowser(chromium!)]);
+  const console = await ConsolePage.open(browser, `${cluster.httpUrl(0)}/`);
+  const { page } = console;
+  const client = await RespClient.connect(cluster.redisPort(0));
+  await client.run("CONFIG", "SET", "slowlog-log-slower-than", "0");
+  await client.run("SET", "slow", "1");
+  await console.go("#/administration");
+  await page.getByRole("region", { name: "Slow commands" }).getByText("SET slow 1").waitFor();
+  await page.getByText("No member reports a scheduled backup.").waitFor();
+  await cluster.stop(0);
+  await cluster.start(0, ["--backup-directory", temporaryDirectory("backups")]);
+  await page.getByText(/^Last scheduled backup: .* ago, by \w+\.$/).waitFor();
 });

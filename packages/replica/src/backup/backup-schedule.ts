@@ -41,7 +41,7 @@ export function scheduleBackups(
   const { signal } = ending;
   // A place that hangs does not delay the other one.
   const schedules = placesOf(replica, options, signal).map(
-    (place) => new Schedule(place, { ...options, replica, logger, signal }),
+    (place) => new Schedule(place, { ...options, replica, instruments, logger, signal }),
   );
   instruments.counterOf(
     "backup_failures_total",
@@ -56,6 +56,15 @@ export function scheduleBackups(
     "Time for which a scheduled backup has been due, by place.",
     (set) => {
       for (const { overdueMs, place } of schedules) set(overdueMs / 1000, { place: place.kind });
+    },
+    ["place"],
+  );
+  instruments.gauge(
+    "backup_time_seconds",
+    "Time of the newest scheduled backup, by place, in seconds since 1970.",
+    (set) => {
+      for (const { newestAt, place } of schedules)
+        if (newestAt !== undefined) set(newestAt / 1000, { place: place.kind });
     },
     ["place"],
   );
@@ -81,6 +90,7 @@ function placesOf(
 
 interface ScheduleOptions extends Pick<BackupScheduleOptions, "everyHours" | "keep"> {
   readonly replica: RunningReplica;
+  readonly instruments: Instruments;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
@@ -89,6 +99,8 @@ class Schedule {
   readonly place: BackupPlace;
   readonly ended: Promise<void>;
   failures = 0;
+  /** The time of the newest backup in the place. */
+  newestAt: number | undefined;
   readonly #options: ScheduleOptions;
   readonly #aborted: Promise<undefined>;
   /** If the place shows no backup, the first one is due at the start. */
@@ -119,11 +131,11 @@ class Schedule {
   }
 
   async #backUpIfDue(): Promise<void> {
-    const { everyHours, keep, logger } = this.#options;
-    const dueAfter = (name: string): number => timeOf(name) + everyHours * HOUR_MS;
+    const { keep, logger } = this.#options;
     // A name from a wrong clock would stop the backups until its time.
     const older = (await this.place.list()).filter((name) => isScheduledName(name) && name <= scheduledName()).sort();
-    this.#dueAt = older.length === 0 ? Math.min(this.#dueAt, Date.now()) : dueAfter(older.at(-1)!);
+    if (older.length === 0) this.#dueAt = Math.min(this.#dueAt, Date.now());
+    else this.#setNewest(older.at(-1)!);
     if (Date.now() < this.#dueAt) return;
     const backup = await this.#currentState();
     if (backup === undefined) return;
@@ -133,8 +145,14 @@ class Schedule {
     } finally {
       backup.close();
     }
-    this.#dueAt = dueAfter(name);
+    this.#setNewest(name);
     for (const old of [...new Set([...older, name])].slice(0, -keep)) await this.place.remove(old);
+  }
+
+  #setNewest(name: string): void {
+    this.newestAt = timeOf(name);
+    this.#dueAt = this.newestAt + this.#options.everyHours * HOUR_MS;
+    this.#options.instruments.noteBackup(this.newestAt);
   }
 
   /** Waits until a linearizable read confirms the state. Resolves with undefined if the schedule ends first. */

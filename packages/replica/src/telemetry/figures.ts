@@ -28,6 +28,7 @@ export class Figures {
   readonly #syncs = new Durations();
   #commands = 0;
   #failed = 0;
+  #backupTime = 0;
   #sampledAt = performance.now();
   #cpuMicroseconds = cpuTime();
   #timer: NodeJS.Timeout | undefined;
@@ -57,6 +58,10 @@ export class Figures {
     clearInterval(this.#timer);
   }
 
+  noteBackup(time: number): void {
+    this.#backupTime = Math.max(this.#backupTime, time);
+  }
+
   /** The samples and events after a time in Unix milliseconds. */
   report(after: number): FiguresReport | undefined {
     if (this.#sources === undefined) return undefined;
@@ -70,6 +75,7 @@ export class Figures {
       member: replica.name,
       version,
       ...(freeBytes === undefined ? {} : { freeBytes }),
+      ...(this.#backupTime === 0 ? {} : { backupTime: this.#backupTime }),
       events: this.#events.after(after),
       ready,
       mode,

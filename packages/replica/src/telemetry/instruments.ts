@@ -51,7 +51,9 @@ export const LATENCY_BUCKETS: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
 
-export function createInstruments(figures: Instruments["figures"]): Instruments {
+type ForConsole = Pick<Instruments, "figures" | "noteBackup">;
+
+export function createInstruments(forConsole: ForConsole = { figures: () => undefined, noteBackup() {} }): Instruments {
   const registry = new Registry();
   const counters = new Map<string, Counter>();
   const named = (name: string, help: string, labels: readonly string[] = []) => ({
@@ -61,7 +63,7 @@ export function createInstruments(figures: Instruments["figures"]): Instruments 
     registers: [registry],
   });
   return {
-    figures,
+    ...forConsole,
     scrape: async () => ({ contentType: registry.contentType, text: await registry.metrics() }),
     counter(name, help, labels = [], valuesMax = LABEL_VALUES_MAX) {
       if (!counters.has(name))

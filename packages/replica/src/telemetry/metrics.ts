@@ -41,7 +41,10 @@ export interface Metrics {
 
 export function createMetrics(): Metrics {
   const figures = new Figures();
-  const instruments = createInstruments((after) => figures.report(after));
+  const instruments = createInstruments({
+    figures: (after) => figures.report(after),
+    noteBackup: (time) => figures.noteBackup(time),
+  });
   addProcessMetrics(instruments);
   return {
     observer: observedBy(consensusMetrics(instruments), figures.observer),

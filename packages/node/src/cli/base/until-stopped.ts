@@ -34,7 +34,7 @@ export async function untilStopped({ host }: Context, work: Work): Promise<void>
 }
 
 async function serveMetrics(address: string, { measure }: Work): Promise<Server> {
-  const instruments = (await import("@quorate/replica/instruments")).createInstruments(() => undefined);
+  const instruments = (await import("@quorate/replica/instruments")).createInstruments();
   measure(instruments);
   const server = createServer(async ({ url }, response) => {
     if (url !== "/metrics") return void response.writeHead(404).end("the metrics are at /metrics\n");
