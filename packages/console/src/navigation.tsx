@@ -8,6 +8,12 @@ import { linkTo, page } from "./route.ts";
 const SYMBOLS: Readonly<Record<Theme, string>> = { auto: "◐", light: "☀", dark: "☾" };
 const NEXT: Readonly<Record<Theme, Theme>> = { auto: "light", light: "dark", dark: "auto" };
 
+/** Whether the genesis has the service, or the replica has its server. */
+function isOn(service: string): boolean {
+  const { cluster, servers = [] } = status.value ?? {};
+  return cluster?.services.includes(service) === true || servers.some(({ name }) => name === service);
+}
+
 export function Navigation() {
   const themes = { auto: t("automatic", "自动"), light: t("light", "浅色"), dark: t("dark", "深色") };
   return (
@@ -28,12 +34,12 @@ export function Navigation() {
               <Item path="data" text={t("Data", "数据")} />
               <Item path="search" text={t("Search", "搜索")} />
               <Item path="feeds" text={t("Feeds", "变更流")} />
-              <Item path="etcd" text="etcd" />
+              {isOn("etcd") && <Item path="etcd" text="etcd" />}
               <Item path="commands" text={t("Command line", "命令行")} />
             </Group>
             <Group title={t("Decide", "决策")}>
               <Item path="votes" text={t("Votes", "表决")} />
-              <Item path="ledger" text={t("Ledger", "账本")} />
+              {isOn("ledger") && <Item path="ledger" text={t("Ledger", "账本")} />}
             </Group>
             <Group title={t("Operate", "运维")}>
               <Item path="members" text={t("Members", "成员")} />
@@ -88,11 +94,11 @@ function Group({ children, title }: { readonly title: string; readonly children:
 function Item({ path, text }: { readonly path: string; readonly text: string }) {
   const isOpen = page.value === path;
   const link = useRef<HTMLAnchorElement>(null);
-  // On a phone, the row of links is wider than the page. The link to the faults appears later, and moves the others.
-  const hasFaults = conditions.value !== null;
+  // On a phone, the row of links is wider than the page. Some links appear with the status, and move the others.
+  const hasStatus = status.value !== undefined;
   useEffect(() => {
     if (isOpen) link.current!.scrollIntoView({ block: "nearest", inline: "center" });
-  }, [isOpen, hasFaults]);
+  }, [isOpen, hasStatus]);
   return (
     <a ref={link} href={linkTo(path)} aria-current={isOpen ? "page" : undefined}>
       {text}

@@ -290,7 +290,7 @@ class Solo implements SoloReplica {
     const index = this.machine.index;
     return {
       version: "0.1.0",
-      cluster: { id: clusterId, fault, stake: total, quorum },
+      cluster: { id: clusterId, fault, stake: total, quorum, services: [] },
       replica: {
         name: this.name,
         number: 0,

@@ -320,6 +320,7 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
     fault: z.strictObject({ crash: whole, byzantine: whole }),
     stake: whole,
     quorum: whole,
+    services: listOf(z.string()),
   }),
   replica: z.strictObject({
     name: z.string(),

@@ -208,6 +208,8 @@ export interface StatusReport {
     readonly stake: number;
     /** Stake that a decision needs. */
     readonly quorum: number;
+    /** The services that the genesis turns on, such as `ledger`. */
+    readonly services: readonly string[];
   };
   readonly replica: {
     readonly name: string;

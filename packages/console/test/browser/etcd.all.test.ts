@@ -19,6 +19,7 @@ it.skipIf(chromium === undefined)(
     await empty.go("#/etcd?view=watchers");
     await empty.page.getByText("The store is empty").waitFor();
     await empty.page.getByText("This replica has no etcd server").waitFor();
+    expect(await empty.page.getByRole("link", { name: /^(etcd|Ledger)$/ }).count()).toBe(0);
     await empty.close();
 
     const client = await RespClient.connect(cluster.redisPort(0));
@@ -41,6 +42,7 @@ it.skipIf(chromium === undefined)(
     const follow = (name: string) => page.getByRole("link", { name }).click();
     const listed = () => page.locator(".keys li code").allTextContents();
     await console.go("#/etcd");
+    await page.getByRole("navigation").getByRole("link", { name: "etcd" }).waitFor();
     await follow("/registry/");
     await page.getByText("web/").waitFor();
     expect(await listed()).toEqual(["..", "pods/", "web/"]);

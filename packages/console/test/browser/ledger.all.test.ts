@@ -21,6 +21,7 @@ it.skipIf(chromium === undefined)(
     const { page } = open;
     await open.go("#/ledger");
     await open.row("0").waitFor();
+    await page.getByRole("navigation").getByRole("link", { name: "Ledger" }).waitFor();
     const reason = `0x08c379a0${word(32).slice(2)}${word(8).slice(2)}${Buffer.from("sold out").toString("hex").padEnd(64, "0")}`;
     const [paid, failed] = [
       alice.sign({ to: COUNTER, value: 10n ** 17n, data: word(7) }),

@@ -59,6 +59,7 @@ export function statusReport(options: StatusOptions): StatusReport {
       fault: epoch.fault,
       stake: thresholds.total,
       quorum: thresholds.quorum,
+      services: Object.keys(genesis.services ?? {}),
     },
     replica: {
       name,
