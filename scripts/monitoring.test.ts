@@ -12,6 +12,8 @@ const read = (path: string): string => readFileSync(join(folder, path), "utf8");
 /** The reference page lists all metrics; another test compares it with the code. */
 const reference = read("../docs/reference/metrics.md");
 
+const CASES = ["alerts.test.yml", "slow-alerts.test.yml"];
+
 interface Panel {
   readonly title: string;
   readonly gridPos: { readonly x: number; readonly y: number; readonly w: number };
@@ -19,6 +21,12 @@ interface Panel {
 }
 const panels: readonly Panel[] = JSON.parse(read("grafana-dashboard.json")).panels;
 const queries = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
+
+interface Rule {
+  readonly alert: string;
+  readonly annotations: { readonly repair: string };
+}
+const alerts: readonly Rule[] = parse(read("alerts.yml")).groups[0].rules;
 
 function promtool(...args: readonly string[]): { readonly status: number | null; readonly output: string } {
   const { status, stderr, stdout } = spawnSync("promtool", args, { cwd: folder, encoding: "utf8" });
@@ -34,6 +42,40 @@ describe("monitoring", () => {
     for (const name of names) expect(reference).toContain(`\`${name}\``);
   });
 
+  it("has a test and a page for each alert", () => {
+    for (const { alert, annotations } of alerts) {
+      expect(CASES.map(read).join("")).toMatch(new RegExp(`\\b${alert}\\b`));
+      const [page, anchor] = annotations.repair.split("#");
+      const headings = read(`../${page}`).match(/(?<=^#+ ).*/gm)!;
+      const anchors = headings.map((text) =>
+        text
+          .toLowerCase()
+          .replaceAll(" ", "-")
+          .replace(/[^\w-]/g, ""),
+      );
+      expect(anchors, alert).toContain(anchor);
+    }
+  });
+
+  it("has an alert for each failure in the table of docs/repair.md", () => {
+    const [, , ...rows] = /^\| What happened.*?\n\n/ms.exec(read("../docs/repair.md"))![0].trim().split("\n");
+    expect(rows.length).toBeGreaterThan(10);
+    for (const row of rows) {
+      const named = row
+        .split("|")
+        .at(-2)!
+        .match(/Quorate\w+/g) ?? ["no alert"];
+      expect(
+        alerts.map(({ alert }) => alert),
+        row,
+      ).toEqual(expect.arrayContaining(named));
+    }
+  });
+
+  it("shows one cluster in the dashboard", () => {
+    for (const query of queries) expect(query).not.toMatch(/quorate_\w+\b(?!\{job="\$job")/);
+  });
+
   it("has a dashboard without overlapping panels", () => {
     const places = panels.map(({ gridPos: { x, y } }) => `${x},${y}`);
     expect(new Set(places).size).toBe(panels.length);
@@ -41,7 +83,7 @@ describe("monitoring", () => {
   });
 
   it.skipIf(promtool("--version").status !== 0)("has alerts and queries that Prometheus accepts", () => {
-    expect(promtool("test", "rules", "alerts.test.yml")).toMatchObject({ status: 0 });
+    expect(promtool("test", "rules", ...CASES)).toMatchObject({ status: 0 });
     const rules = queries.map((expr, nth) => ({
       record: `query:${nth}`,
       expr: expr.replaceAll("$__rate_interval", "1m"),

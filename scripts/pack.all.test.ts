@@ -118,6 +118,9 @@ describe("the published packages", () => {
     needsInstallation(context);
     const prefix = await installStandalone();
     expect(existsSync(join(prefix, "quorate.service"))).toBe(true);
+    expect(readdirSync(join(prefix, "lib/node_modules/quorate/monitoring"))).toEqual(
+      expect.arrayContaining(["alerts.yml", "grafana-dashboard.json"]),
+    );
     const [program, dir, ledger] = [join(prefix, "bin/quorate"), join(prefix, "cluster"), join(prefix, "ledger.json")];
     const [peers, http] = await freePorts(2);
     const owner = `0x${"1".repeat(40)}`;

@@ -13,8 +13,8 @@ interface Manifest {
   readonly optionalDependencies?: Versions;
 }
 
-/** Files of the repository that the page for servers installs. */
-const DEPLOYMENT = ["deploy/systemd", "deploy/proxies"];
+/** Files of the repository that a server needs besides the program. */
+const DEPLOYMENT = ["deploy/systemd", "deploy/proxies", "monitoring"];
 
 const readManifest = (folder: string): Manifest => JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
 
@@ -52,7 +52,12 @@ export function writeStandalone(root: string, built: ReadonlyMap<string, string>
   const manifest = readManifest(folder);
   collect(manifest);
   for (const path of DEPLOYMENT) cpSync(join(root, path), join(folder, path), { recursive: true });
-  writeManifest(folder, { ...manifest, ...all, files: [...manifest.files, "deploy"], bundleDependencies: bundled });
+  writeManifest(folder, {
+    ...manifest,
+    ...all,
+    files: [...manifest.files, ...DEPLOYMENT],
+    bundleDependencies: bundled,
+  });
 }
 
 function lockedVersion(locked: Readonly<Record<string, { readonly version: string }>>, name: string): string {

@@ -7,8 +7,6 @@ metadata:
   labels: {{- include "quorate.labels" $ | nindent 4 }}
     {{- with .labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
-  # The alert rules and the dashboard expect job="quorate".
-  jobLabel: app.kubernetes.io/name
   selector:
     matchLabels: {{- include "quorate.selector" $ | nindent 6 }}
       app.kubernetes.io/component: peers
@@ -16,6 +14,9 @@ spec:
     - port: http
       scheme: {{ include "quorate.scheme" $ }}
       interval: {{ .interval }}
+      # The alert rules and the dashboard expect one job for each cluster, whose name begins with "quorate".
+      relabelings:
+        - { action: replace, targetLabel: job, replacement: "quorate/{{ $.Release.Namespace }}/{{ $.Release.Name }}" }
       authorization:
         credentials: { name: {{ include "quorate.secret" $ }}, key: monitor-token }
       {{- if $.Values.tls.enabled }}
