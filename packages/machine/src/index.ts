@@ -80,6 +80,7 @@ export {
   NESTING_MAX,
   NO_KEYS,
   type RuleFacts,
+  type ScriptRun,
   TWO_KEYS,
 } from "./base/command.ts";
 export {

@@ -72,7 +72,7 @@ describe("the audit log", () => {
     pass(driver, 10);
     runAs(driver, "root", "VOTE.OPEN ops rule 1000 THEN 3 AUDIT.RULE ADD é*");
     runAs(driver, "ann", "VOTE.CAST 1 ann yes");
-    runAs(driver, "root", "VOTE.OPEN ops voters 1000 THEN 5 PANEL.SET ops VOTERS ann bob");
+    runAs(driver, "root", "VOTE.OPEN ops voters 1000 THEN 5 PANEL.SET ops VOTERS ann root");
     runAs(driver, "ann", "VOTE.CAST 2 ann yes");
     const key = "03".repeat(32);
     expect(summaries(driver, "admin")).toEqual([
@@ -84,7 +84,7 @@ describe("the audit log", () => {
       `- cluster 0 MEMBERS - member r3 stake 1 key ${key} + member r3 stake 2 key ${key} ok`,
       "root timer 0 EVICTION.SET 0 noeviction ok",
       "root vote 0 AUDIT.RULE ADD é* ok",
-      "root vote 0 PANEL.SET ops VOTERS ann bob ok",
+      "root vote 0 PANEL.SET ops VOTERS ann root ok",
     ]);
     expect(summaries(driver, "refused")).toContainEqual(expect.stringMatching(/^root script 0 EVICTION.SET 0 ERR/));
     const entries = entriesOf(driver, "admin");
@@ -253,4 +253,17 @@ describe("the audit log", () => {
     }
     expect(entriesOf(steady, "keys")).toHaveLength(2);
   });
+});
+
+it("the trail admin records each flush and each SWAPDB without a rule, except those of a tenant", () => {
+  const driver = withUsers();
+  runAs(driver, "root", "TENANT.SET shop", "USER.SET clerk +@all TENANT shop");
+  const before = summaries(driver, "admin").length;
+  runAs(driver, "clerk", "FLUSHALL");
+  runAs(driver, "ann", "FLUSHALL", "KEYS *", "SWAPDB 0 1", `EVAL "return redis.call('FLUSHDB')" 0`, "FLUSHALL x");
+  expect(summaries(driver, "admin").slice(before)).toEqual([
+    "ann client 0 FLUSHALL ok",
+    "ann client 0 SWAPDB 0 1 ok",
+    "ann script 0 FLUSHDB ok",
+  ]);
 });

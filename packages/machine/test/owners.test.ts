@@ -41,6 +41,18 @@ describe("the work of an anonymous client", () => {
     expect(driver.cli("FEED.INFO all")).toContain("permission");
   });
 
+  it("loses its permissions with the user default if it enters the log after the first user", () => {
+    const driver = new VoteDriver();
+    driver.cli(`USER.RULES root on #${"1".repeat(64)} ~* &* +@all`);
+    const stamp = { usersRevision: 0, isConfirmed: false };
+    expect(driver.apply([encoded(["TIMER.SET", "job", "10", "SET", "timed", "1"], { stamp })]).map(printReply)).toEqual(
+      ["OK"],
+    );
+    expect(driver.as("root", "USER.RULES default off")).toBe("OK");
+    driver.pass(10);
+    expect(driver.cli("GET timed")).toBe("(nil)");
+  });
+
   it("has the permissions of the user default while the cluster stays open", () => {
     const driver = new VoteDriver();
     for (const line of ["TIMER.SET a 10 SET a 1", "TIMER.SET b 20 SET b 1", "USER.RULES root on nopass +@all ~*"])
@@ -50,6 +62,19 @@ describe("the work of an anonymous client", () => {
     driver.pass(10);
     expect(driver.cli("MGET a b")).toBe('1) "1"\n2) (nil)');
   });
+});
+
+it("a user cannot list a name without a user in a panel, and a tenant no user outside of it", () => {
+  const driver = withUsers();
+  for (const line of ["TENANT.SET shop", "USER.SET clerk TENANT shop +@all"]) driver.cli(line);
+  expect(driver.as("root", "PANEL.SET ops VOTERS ann")).toBe("(integer) 1");
+  expect(driver.as("clerk", "PANEL.SET own VOTERS clerk")).toContain("(integer)");
+  for (const [user, line] of [
+    ["root", "PANEL.SET ops VOTERS ann zoe=2"],
+    ["root", "PANEL.GRANT ops 1 THRESHOLD ALL OPENER zoe +@dangerous"],
+    ["clerk", "PANEL.SET own VOTERS ann"],
+  ] as const)
+    expect(driver.as(user, line)).toMatch(/NOTFOUND the user '(zoe|ann)' does not exist/);
 });
 
 describe("a new user with the name of a dropped one", () => {

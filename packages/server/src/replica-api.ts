@@ -13,7 +13,16 @@ import type {
   Proof,
   SignInStamp,
 } from "@quorate/core";
-import type { ByteString, ChangeReader, CommandTable, MachineConfig, Message, Reply, Stats } from "@quorate/machine";
+import type {
+  ByteString,
+  ChangeReader,
+  CommandTable,
+  MachineConfig,
+  Message,
+  Reply,
+  ScriptRun,
+  Stats,
+} from "@quorate/machine";
 import type { Address } from "./address.ts";
 
 export type Words = readonly Uint8Array[];
@@ -165,6 +174,8 @@ export interface ReplicaApi {
   readonly usersRevision: number | undefined;
   /** The revision of the users just before this one was created; undefined if it is not known. */
   userId(name: string): number | undefined;
+  /** Whether the machine refuses this user the category `admin`, also if its rules permit it. True while the users are not known. */
+  isBarredFromAdministration(user: string): boolean;
   /** False if the state shows that the sign-in with this stamp has ended. */
   holdsSignIn(user: string, stamp: SignInStamp): boolean;
   /** Number of other members whose newest block has this own block in its history. The commit `index` has ordered the block. */
@@ -183,7 +194,7 @@ export interface ReplicaApi {
   /** Called with the messages of PUBLISH of each applied commit. Returns a function that removes the listener. */
   onMessages(listener: (messages: readonly Message[]) => void): () => void;
   /** Called with each command of the scripts that this replica takes. Returns a function that removes the listener. */
-  onScriptCall(listener: (words: readonly ByteString[]) => void): () => void;
+  onScriptCall(listener: (words: readonly ByteString[], run: ScriptRun) => void): () => void;
   /** At `soft`, servers refuse commands that grow the state. */
   readonly pressure: SpacePressure;
   /** The data of the cluster exceed `maxmemory`, and nothing can be evicted. */

@@ -33,6 +33,7 @@ import {
   type Module,
   POSTPONED,
   type Reply,
+  type ScriptRun,
 } from "@quorate/machine";
 import { redisExtension } from "@quorate/redis";
 import { redisModule } from "@quorate/redis/module";
@@ -225,6 +226,10 @@ class Solo implements SoloReplica {
     return this.#knowsUsers ? this.machine.usersRevision : undefined;
   }
 
+  isBarredFromAdministration(user: string): boolean {
+    return this.machine.isBarredFromAdministration(user);
+  }
+
   holdsSignIn(user: string, stamp: SignInStamp): boolean {
     return this.machine.holdsSignIn(user, stamp);
   }
@@ -265,7 +270,7 @@ class Solo implements SoloReplica {
     });
   }
 
-  onScriptCall(listener: (words: readonly ByteString[]) => void): () => void {
+  onScriptCall(listener: (words: readonly ByteString[], run: ScriptRun) => void): () => void {
     this.machine.observeScripts(listener);
     return () => this.machine.observeScripts(() => undefined);
   }
@@ -285,7 +290,7 @@ class Solo implements SoloReplica {
     const index = this.machine.index;
     return {
       version: "0.1.0",
-      cluster: { id: clusterId, fault, stake: total, quorum },
+      cluster: { id: clusterId, fault, stake: total, quorum, services: [] },
       replica: {
         name: this.name,
         number: 0,

@@ -12,6 +12,7 @@ import {
   type Logger,
   type MemberUrls,
   type MemoryUser,
+  type Need,
   NO_SIGN_IN,
   type RunningReplica,
   type SignIn,
@@ -19,6 +20,7 @@ import {
 import type { z } from "zod";
 import { percentDecoded } from "./json-reply.ts";
 import type { HttpLimits } from "./limits.ts";
+import type { MemberFigures } from "./member-figures.ts";
 import { badRequest, type HttpProblem, problem, type RefusalLog } from "./problem.ts";
 import type { Watches } from "./watches.ts";
 
@@ -43,8 +45,7 @@ export interface ServerContext {
   readonly watches: Watches;
   readonly instruments: Instruments;
   readonly urls: MemberUrls;
-  /** Sends a request to the HTTP server of another replica. */
-  readonly fetchOther: typeof fetch;
+  readonly memberFigures: MemberFigures;
   readonly consoleDirectory: string | undefined;
   /** All servers of the replica. */
   readonly servers: readonly ClientServer[];
@@ -82,6 +83,8 @@ export class Exchange implements MemoryUser {
   params: Readonly<Record<string, string>> = {};
   /** The pattern of the route, for logs and metrics. The path itself may contain private data. */
   route: string = UNMATCHED;
+  /** The access that the route needs. */
+  need: Need = "sign-in";
   /** Without a user if there are no users, or the route needs no credentials. */
   signIn: SignIn = NO_SIGN_IN;
   readonly path: string;

@@ -320,6 +320,7 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
     fault: z.strictObject({ crash: whole, byzantine: whole }),
     stake: whole,
     quorum: whole,
+    services: listOf(z.string()),
   }),
   replica: z.strictObject({
     name: z.string(),
@@ -396,10 +397,11 @@ const clusterEvent: z.ZodType<ClusterEvent> = z.union([
   z.strictObject({ time: whole, kind: z.literal("level"), level: whole }),
 ]);
 
-const figuresReport: z.ZodType<FiguresReport> = z.strictObject({
+const figuresReport = z.strictObject({
   member: z.string(),
   version: z.exactOptional(z.string()),
   freeBytes: z.exactOptional(z.number()),
+  backupTime: z.exactOptional(whole),
   events: z.exactOptional(listOf(clusterEvent)),
   ready: z.boolean(),
   mode: z.enum(MODES),
@@ -422,6 +424,12 @@ const figuresReport: z.ZodType<FiguresReport> = z.strictObject({
     logBytes: column,
     keys: column,
   }),
+});
+
+/** A member with a newer release may send further fields. They are removed. */
+export const memberFigures: z.ZodType<FiguresReport> = z.object({
+  ...figuresReport.shape,
+  samples: z.object(figuresReport.shape.samples.shape),
 });
 
 const clusterReport: z.ZodType<ClusterReport> = z.strictObject({

@@ -208,6 +208,8 @@ export interface StatusReport {
     readonly stake: number;
     /** Stake that a decision needs. */
     readonly quorum: number;
+    /** The services that the genesis turns on, such as `ledger`. */
+    readonly services: readonly string[];
   };
   readonly replica: {
     readonly name: string;
@@ -431,6 +433,8 @@ export interface FiguresReport {
   readonly version?: string;
   /** On the file system of the data directory; missing if it cannot be read. */
   readonly freeBytes?: number;
+  /** Of the newest scheduled backup of this replica, in Unix milliseconds; missing if it has none. */
+  readonly backupTime?: number;
   /** The newest events since the replica started, oldest first. */
   readonly events?: readonly ClusterEvent[];
   readonly ready: boolean;

@@ -211,8 +211,8 @@ export class Runner implements Executor {
     this.#pipeline = pipeline(stages, this);
     this.#work = this.#outermost = this.#idle = this.#idleWork(0);
     this.membership = membershipOf(this);
-    this.scripts = new Scripts(this, (words, author) => {
-      if (observer.script !== undefined) uncounted(() => observer.script!(words, author));
+    this.scripts = new Scripts(this, (words, run) => {
+      if (observer.script !== undefined) uncounted(() => observer.script!(words, run));
     });
     for (const module of watching) if (module.watch) this.watchers.set(module.name, module.watch(this));
   }

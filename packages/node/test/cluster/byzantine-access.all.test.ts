@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cmd, connect } from "@quorate/client";
-import type { MembersReport } from "@quorate/client/api";
+import type { ClusterReport, MembersReport } from "@quorate/client/api";
 import { generateUserKey, importUserKey, keyUser } from "@quorate/client/keys";
 import type { Command } from "@quorate/core";
 import { bytesOf, printReply } from "@quorate/machine";
@@ -245,7 +245,8 @@ it("the commands of the page work, a key user changes the members by a vote, and
     const authorization = `Basic ${btoa(`shop:${/PASSWORD (\w+)/.exec(PAGE)![1]}`)}`;
     return await (await fetch(urls[0] + path, { headers: { authorization } })).text();
   };
-  expect((await asShop("/v1/cluster")).match(/a password stays at this replica/g)).toHaveLength(3);
+  const { replicas } = JSON.parse(await asShop("/v1/cluster")) as ClusterReport;
+  expect(replicas.map(({ figures }) => figures?.member)).toEqual(["r1", "r2", "r3", "r4"]);
   expect(await asShop("/metrics")).toMatch(/^quorate_guarded\S* 1$/m);
   const { tokenKey, vote } = JSON.parse(await quorate(["member", "add", "r5", "--force", "--json"]));
   expect(await quorate(["vote", "show", String(vote)])).toContain(`MEMBER.INVITE r5 ${tokenKey}`);
@@ -286,6 +287,22 @@ it("the operators replace the lost key of the administrator, as a password user 
   expect(await asShop(...opening)).toContain("add --trust-replica");
   const id = await asShop(...opening, "--trust-replica");
   expect(await asShop("cast", id, "yes", "--key", keyFile, "--trust-replica")).toBe("approved");
+});
+
+it("the operators replace a stolen key without a user, with the commands of the page", async () => {
+  const { admin, app, cluster, keyFile, quorate } = await open();
+  for (const user of ["app", "shop", "eve"]) expect(await quorate(["call", "USER.SET", user, "OFF"])).toBe("OK");
+  expect(await quorate(["call", "USER.SET", "admin", "NOKEYS", "KEY", app.publicKey])).toBe("OK");
+  const env = { QUORATE_USER: /QUORATE_USER=(\S+)/.exec(PAGE)![1]!, QUORATE_USER_KEY: keyFile };
+  let printed = "";
+  for (const [, line] of PAGE.matchAll(/^quorate (vote .*)$/gm)) {
+    const filled = line!.replace("NEW-PUBLIC-KEY", admin.publicKey).replace(" ID ", ` ${printed} `);
+    printed = await quorate(splitLine(filled.replace("operator.key", keyFile)), env);
+  }
+  expect(printed).toBe("approved");
+  await tryCall(cluster.replica(0), ["DBSIZE"]);
+  expect(await quorate(["call", "USER.GUARDED"])).toBe("(integer) 1");
+  expect(await quorate(["call", "GET", "a"], env)).toContain("NOPERM");
 });
 
 it("a read of a key user works while the blocking command of another client is in the log", async () => {

@@ -3,7 +3,7 @@ import { readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberReport, StatusReport, TransferReport } from "@quorate/client/api";
 import type { Stats } from "@quorate/machine";
-import type { Instruments, SetValue } from "@quorate/server";
+import { type Instruments, type ServerTls, type SetValue, validUntil } from "@quorate/server";
 import { type PeerFacts, peersByName, type TransportFacts } from "../transport/facts.ts";
 import { eventLoopLag } from "./event-loop-lag.ts";
 
@@ -32,13 +32,19 @@ export function addProcessMetrics({ gauge, counterOf }: Instruments): void {
 
 /** `stats` returns undefined while there is no state. */
 export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => Stats | undefined): void {
-  const count = (name: string, help: string, read: (stats: Stats) => number): void => {
-    gauge(name, help, (set) => {
-      const current = stats();
-      if (current !== undefined) set(read(current));
-    });
+  const of = (read: (stats: Stats) => number) => (set: SetValue) => {
+    const current = stats();
+    if (current !== undefined) set(read(current));
   };
+  const count = (name: string, help: string, read: (stats: Stats) => number): void => gauge(name, help, of(read));
   count("keys", "Keys of all types.", ({ keys }) => keys);
+  count("data_bytes", "Size of the keys and values, as `maxmemory` counts it.", ({ data }) => data.bytes);
+  count("data_limit_bytes", "The setting `maxmemory`; 0 without a limit.", ({ data }) => data.bytesMax);
+  const total = (name: string, help: string, read: (stats: Stats) => number): void => counterOf(name, help, of(read));
+  total("keys_evicted_total", "Keys that the whole cluster has removed at `maxmemory`.", ({ data }) => data.evicted);
+  total("keys_expired_total", "Keys that have expired.", ({ keyCounts }) => keyCounts.expired);
+  total("key_hits_total", "Keys that reads of this replica have found.", ({ keyCounts }) => keyCounts.hits);
+  total("key_misses_total", "Keys that reads of this replica have not found.", ({ keyCounts }) => keyCounts.misses);
   count("leases", "Locks, semaphores and elections that are held or waited for.", ({ leases }) => leases);
   count("sessions", "Open client sessions.", ({ sessions }) => sessions);
   count(
@@ -112,6 +118,17 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
     "audit_trimmed_total",
     "Entries that the audit log has dropped at its size limit.",
     ({ first }) => first - 1,
+  );
+}
+
+export function addCertificateMetrics({ gauge }: Instruments, certificates: ReadonlyMap<string, ServerTls>): void {
+  gauge(
+    "certificate_expiry_time_seconds",
+    "End of the certificate that a server shows, in seconds since 1970.",
+    (set) => {
+      for (const [server, tls] of certificates) set(Date.parse(validUntil(tls)) / 1000, { server });
+    },
+    ["server"],
   );
 }
 

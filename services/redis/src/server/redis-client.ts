@@ -41,10 +41,13 @@ import {
   type ClientView,
   type CommandCall,
   countError,
+  isAdministration,
+  needOf,
   PUSHED,
   type ServerCommand,
   type ServerView,
 } from "./server-command.ts";
+import type { Answered } from "./tracking.ts";
 
 export interface ClientHost extends ServerView {
   readonly router: Router;
@@ -253,7 +256,13 @@ export class RedisClient implements ClientView {
     if (this.#openWrites > 0 && now - this.#writtenAt > stallMs) this.#disconnect("reads-nothing");
     else if (this.heldBytes > 0 && !this.#isPaused && now - this.activeAt > stallMs)
       this.#disconnect("unfinished-request");
-    else if (idleMs > 0 && this.connection.pendingCount === 0 && now - this.activeAt > idleMs) this.#disconnect("idle");
+    else if (idleMs > 0 && now - this.activeAt > idleMs && !this.#isWaiting) this.#disconnect("idle");
+  }
+
+  /** As in Redis, a client that waits for a reply or for messages is not idle. */
+  get #isWaiting(): boolean {
+    const { monitors, subscriptions } = this.#host;
+    return this.connection.pendingCount > 0 || subscriptions.has(this) || monitors.has(this);
   }
 
   /** Reads no more requests, and closes the connection when all received ones are answered. */
@@ -355,18 +364,31 @@ export class RedisClient implements ClientView {
     const answer = this.#answerTo(route, words);
     if (this.#isSubscribed) this.connection.local(() => subscribedError(route), answer, { inTransaction: "run" });
     else if (command?.name === "PUBLISH" || command?.name === "SPUBLISH") this.#publish(words, answer, command);
+    else if (command !== undefined && this.#host.tracking.of(this) !== undefined)
+      this.#runTracked(words, answer, command);
     else this.connection.run(words, answer, undefined, command);
+  }
+
+  /** An earlier CLIENT CACHING or MULTI may still wait in the pipeline. So tracking decides only when the command starts. */
+  #runTracked(words: Words, answer: Answer, command: TableEntry): void {
+    let tracked: Answered | undefined;
+    const onStart = (): void => {
+      tracked = this.#host.tracking.begin(this, command, words);
+    };
+    const answerAndTrack: Answer = (reply, ending, index) => {
+      answer(reply, ending, index);
+      tracked?.(reply, index);
+    };
+    this.connection.run(words, answerAndTrack, { onStart }, command);
   }
 
   #answerTo(route: Route | undefined, words: Words): Answer {
     const isAnswered = this.#replyMode.isAnswered();
-    const tracked = this.#host.tracking.begin(this, route?.machineCommand, words);
     const since = performance.now();
     return (reply, _, index) => {
       if (route !== undefined) this.#host.recordCall(this, route, { words, reply, since, hasRun: index > 0 });
       if (reply.kind === "error" && route !== undefined) this.#recordDenial(route, words, reply.text);
       if (isAnswered) this.#reply(reply);
-      tracked?.(reply, index);
     };
   }
 
@@ -439,7 +461,9 @@ export class RedisClient implements ClientView {
         onAnswered = action;
       },
     };
-    if (command.blocksReading) this.#isBlocked = true;
+    // The server must know whether it tracks the next command before it queues that command.
+    const blocksReading = command.blocksReading === true || this.lastCommand === "client|tracking";
+    if (blocksReading) this.#isBlocked = true;
     const isAnswered = this.#replyMode.isAnswered();
     const since = performance.now();
     let hasRun = false;
@@ -453,7 +477,7 @@ export class RedisClient implements ClientView {
       },
       (reply) => {
         this.#host.recordCall(this, route, { words, reply, since, hasRun });
-        if (command.blocksReading) {
+        if (blocksReading) {
           this.#isBlocked = false;
           this.#scheduleFlush();
         }
@@ -528,18 +552,20 @@ export class RedisClient implements ClientView {
     if (command.arity >= 0 ? count !== command.arity : count < -command.arity) return wrongArity(command.name);
     if (count > SERVER_WORDS_MAX && command.group !== "pubsub")
       return error(`ERR '${route.name}' may have at most ${SERVER_WORDS_MAX} words`);
-    if (command.isPublic === true) return undefined;
+    const need = needOf(command, args);
+    if (need === "none") return undefined;
     const refusal =
-      connection.signInRefusal ?? this.#host.access.refusal(connection.actor, route.permissionFor(args), words);
+      connection.signInRefusal ??
+      this.#host.access.refusalFor(need, connection.actor, route.permissionFor(args), words);
     if (refusal !== undefined) {
       this.#recordDenial(route, words, refusal);
-      if (refusal.startsWith("NOPERM") && command.isAdmin?.(args) === true) {
+      if (refusal.startsWith("NOPERM") && isAdministration(need)) {
         const attempt = attemptOf(command, [command.name, ...args]);
         this.#host.replica.connections.refusals.report(connection.actor, connection.database, refusal, attempt);
       }
       return error(refusal);
     }
-    if (command.isAdmin?.(args) === true)
+    if (isAdministration(need))
       this.#audit("an administrative command", { user: connection.user, command: command.name });
     return undefined;
   }

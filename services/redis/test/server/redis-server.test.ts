@@ -254,6 +254,17 @@ describe("Redis server", () => {
     expect(idle.refusals).toEqual(["idle"]);
   });
 
+  it("applies the settings timeout and maxclients, and keeps an idle subscriber", async () => {
+    useTestClock();
+    const { connect, refusals } = await openTestServer({ maxclients: 2, timeout: 30 });
+    const [subscriber, idle] = [await connect(), await connect()];
+    subscriber.send(["SUBSCRIBE", "news"]);
+    idle.send(["CONFIG", "GET", "timeout", "maxclients"]);
+    expect(await (await connect()).end()).toContain("max number of clients");
+    expect(await idle.end()).toMatch(/maxclients\s+\$1\s+2\s+\$7\s+timeout\s+\$2\s+30/);
+    expect(refusals).toEqual(["too-many-clients", "idle"]);
+  });
+
   it("disconnects the client with the largest buffers beyond heldBytesMax", async () => {
     const { connect, refusals, server } = await openTestServer({ limits: { heldBytesMax: 1_000_000 } });
     const [small, large, observer] = [await connect(), await connect(), await connect()];
@@ -520,6 +531,22 @@ describe("Redis server", () => {
     const endless = `${"*?".repeat(14)}#`;
     expect(await client.run("CONFIG", "GET", ...Array<string>(32).fill(endless))).toBe("[]");
     expect(await client.run("CONFIG", "GET", ...Array<string>(33).fill(endless))).toMatch(/^-ERR /);
+  });
+
+  it("counts hits, misses, expired keys and the rate of commands in INFO", async () => {
+    const { connect } = await openTestServer();
+    const client = await connect();
+    const field = async (name: string) => Number(new RegExp(`${name}:(\\d+)`).exec(await client.run("INFO"))![1]);
+    await client.run("SET", "a", "1");
+    await client.run("HSET", "hash", "field", "1");
+    for (const words of ["GET a", "GET b", "MGET a b c", "HGET hash other", "EXISTS d"])
+      await client.run(...words.split(" "));
+    expect([await field("keyspace_hits"), await field("keyspace_misses")]).toEqual([3, 4]);
+    await client.run("SET", "short", "1", "PX", "1");
+    await waitUntil(async () => (await client.run("GET", "short")) !== '"1"');
+    await client.run("SET", "a", "2");
+    expect(await field("expired_keys")).toBe(1);
+    await waitUntil(async () => (await field("instantaneous_ops_per_sec")) > 0);
   });
 
   it("limits the data of all replicas with CONFIG SET maxmemory", async () => {

@@ -40,6 +40,39 @@ describe("CLIENT TRACKING", () => {
     expect(await messages()).toEqual(['>["invalidate" nil]']);
   });
 
+  it.each([
+    ["at once", []],
+    [
+      "behind a write that waits for a read",
+      [
+        ["GET", "other"],
+        ["SET", "other", "1"],
+      ],
+    ],
+  ])("tracks a transaction after CACHING YES that starts %s, and no later read", async (_, before) => {
+    const { cache, messages, writer } = await openClients();
+    const transaction = [["MULTI"], ["PTTL", "a"], ["GET", "a"], ["EXEC"]];
+    const [tracking, caching] = [
+      ["CLIENT", "TRACKING", "ON", "OPTIN"],
+      ["CLIENT", "CACHING", "YES"],
+    ];
+    cache.send(...before, tracking, ...before, caching, ...transaction, ["GET", "b"]);
+    await messages();
+    await writer.run("MSET", "a", "1", "b", "1");
+    expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
+  });
+
+  it("tracks the keys that a script reads, and not those that it only declares or that another script reads", async () => {
+    const { cache, messages, writer } = await openClients({ solo: { grouped: true } });
+    const script = (key: string): string[] => ["EVAL", "return redis.call('GET', ARGV[1])", "1", "declared", key];
+    await cache.run("CLIENT", "TRACKING", "ON");
+    cache.send(script("a"), ["MULTI"], script("b"), ["EXEC"]);
+    await writer.run(...script("foreign"));
+    await messages();
+    await writer.run("MSET", "a", "1", "b", "1", "declared", "1", "foreign", "1");
+    expect(await messages()).toEqual(['>["invalidate" ["a"]]', '>["invalidate" ["b"]]']);
+  });
+
   it("reports a change during a read after the reply", async () => {
     const { cache, replica, writer } = await openClients();
     await cache.run("CLIENT", "TRACKING", "ON");

@@ -264,7 +264,7 @@ function run(context: CommandContext, script: Script, call: Call, globals: Recor
       return verbatimReply(failureText(error, script.chunk, call.name));
     }
   };
-  return limited(context, () => context.scripts.run(call.mayExceedMemory, () => interpreter.run(running, execute)));
+  return limited(context, () => context.scripts.run(call, () => interpreter.run(running, execute)));
 }
 
 const limitsOf = ({ meter }: CommandContext): Limits => ({
