@@ -55,10 +55,17 @@ export function slotOfNumber(value: number): string {
   return String.fromCharCode(NUMBER_MARK, units[0]!, units[1]!, units[2]!, units[3]!);
 }
 
+/** A slice would keep two bytes for each character, and so would each string that a script builds from it. */
+function withoutMark(slot: string): string {
+  const codes = new Array<number>(slot.length - 1);
+  for (let at = 1; at < slot.length; at++) codes[at - 1] = slot.charCodeAt(at);
+  return String.fromCharCode(...codes);
+}
+
 export function keyOf(slot: Slot): LuaValue {
   if (typeof slot !== "string") return slot instanceof LongKey ? slot.text : slot;
   const first = slot === "" ? 0 : slot.charCodeAt(0);
-  if (first === DIGITS_MARK) return slot.slice(1);
+  if (first === DIGITS_MARK) return withoutMark(slot);
   if (first !== NUMBER_MARK) return slot;
   for (let at = 0; at < units.length; at++) units[at] = slot.charCodeAt(at + 1);
   return float[0];

@@ -144,7 +144,11 @@ export class LuaTable {
 
   #slotOf(key: LuaValue, adds = false): Slot {
     if (typeof key !== "string") return typeof key === "number" ? slotOfNumber(key) : key;
-    return key.length <= HASHED_LENGTH_MAX ? slotOfText(key) : (this.#longKeys ??= new LongKey()).find(key, adds);
+    if (key.length <= HASHED_LENGTH_MAX) return slotOfText(key);
+    // A read must not change the table. Readonly tables outlive a script, and the next one would allocate less.
+    const root = this.#longKeys ?? new LongKey();
+    if (adds) this.#longKeys = root;
+    return root.find(key, adds);
   }
 
   #dropEmptyKeys(map: Entries): void {

@@ -1,9 +1,16 @@
+import { serialize } from "node:v8";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { ByteMap } from "./byte-map.ts";
 
 const LONG = "k".repeat(16_383);
 const KEYS = ["", "0", "65536", "12345678901", "a", "\xff1", LONG, `${LONG}a`, `${LONG}b`, `1${LONG}`];
+
+it("a text that is built from a key of ByteMap takes one byte for each character", () => {
+  const map = new ByteMap<number>();
+  map.set("1234567890", 1);
+  expect(serialize([...map.keys()][0]!.repeat(100)).length).toBeLessThan(1100);
+});
 
 it("ByteMap has the entries of a Map, in the same order", () => {
   const step = fc.tuple(fc.constantFrom("set", "set", "set", "delete", "delete", "clear"), fc.nat(KEYS.length - 1));

@@ -26,7 +26,11 @@ function shortSlot(key: ByteString): string {
 
 function keyOf(slot: Slot): ByteString {
   if (typeof slot !== "string") return slot.key;
-  return slot.startsWith(PREFIX) ? slot.slice(1) : slot;
+  if (!slot.startsWith(PREFIX)) return slot;
+  // A slice would keep two bytes for each character, and so would each string that is built from it.
+  let key = "";
+  for (let at = 1; at < slot.length; at++) key += String.fromCharCode(slot.charCodeAt(at));
+  return key;
 }
 
 export class ByteMap<Value> implements Iterable<[ByteString, Value]> {
