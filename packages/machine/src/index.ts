@@ -8,10 +8,7 @@ export type { User } from "./access/user.ts";
 export { DEFAULT_USER, OPEN as OPEN_USER, SHA256 } from "./access/user-rules.ts";
 export { USER_NAME } from "./access/users.ts";
 export {
-  COMPILED_BYTES_MAX,
-  COMPILED_MAX,
   type Meter,
-  SCRIPT_BYTES_MAX,
   SHA1_BYTES_PER_STEP,
   SIGNATURE_STEPS,
   STEP_LIMIT_MAX,
@@ -19,6 +16,7 @@ export {
 export type { Deadline } from "./accounts/deadlines.ts";
 export type { DerivedIndex } from "./accounts/meta.ts";
 export { POSTPONED, RESUME } from "./accounts/postponed.ts";
+export { COMPILED_BYTES_MAX, COMPILED_MAX, SCRIPT_BYTES_MAX, scriptSize } from "./accounts/script-size.ts";
 export { NO_USER, type OwnerId } from "./accounts/usage.ts";
 export {
   defineModule,

@@ -16,6 +16,7 @@ import { errors } from "../base/errors.ts";
 import { allowGlobals } from "../base/forbidden-globals.ts";
 import type { ErrorReply } from "../base/reply.ts";
 import { POSTPONED } from "./postponed.ts";
+import { COMPILED_MAX, SCRIPT_BYTES_MAX, scriptSize } from "./script-size.ts";
 
 /**
  * What a command may use although the others of its commit have used everything. Plain commands and the scripts of job
@@ -55,11 +56,6 @@ const LONG_STEPS = 100_000;
 
 /** The highest limit of steps. Such a command takes about ten seconds. */
 export const STEP_LIMIT_MAX = 20_000_000;
-/** Size of the different scripts that a commit or a query may run. A replica may have to compile them all. */
-export const SCRIPT_BYTES_MAX: number = 1024 * 1024;
-/** Limits for the number of scripts that a replica keeps compiled, and for the size of their sources. */
-export const COMPILED_MAX = 1000;
-export const COMPILED_BYTES_MAX: number = 2 * SCRIPT_BYTES_MAX;
 /** For a signature that the replica checks with its native library. */
 export const SIGNATURE_STEPS = 300;
 
@@ -577,12 +573,15 @@ export class Budget implements Meter {
     const meter = this.#meter;
     const scripts = (meter.commitBudget.scripts ??= new ByteSet());
     if (scripts.has(source)) return;
-    if (source.length > meter.scriptBytes) {
-      const mayFitLater = meter.scriptBytesGranted < SCRIPT_BYTES_MAX && source.length <= SCRIPT_BYTES_MAX;
+    const bytes = scriptSize(source);
+    if (bytes > meter.scriptBytes) {
+      const mayFitLater = meter.scriptBytesGranted < SCRIPT_BYTES_MAX && bytes <= SCRIPT_BYTES_MAX;
       throw new OverBudget(mayFitLater ? POSTPONED : errors.commandScriptBytes.reply(SCRIPT_BYTES_MAX));
     }
+    // The cache of a replica forgets its scripts when it is full, so each of them may be compiled again.
+    if (scripts.size >= COMPILED_MAX) scripts.clear();
     scripts.add(source);
-    meter.scriptBytes -= source.length;
+    meter.scriptBytes -= bytes;
   }
 
   /** `isRewrite`: the unit has written the record before. Only its last value is hashed and stored. */

@@ -1,7 +1,7 @@
 // The only state that counted code keeps between units of work. A hit and a miss leave the same counts; `@quorate/counters` says how.
 //
 // A unit pays no ticks for a miss. So the caller declares the steps of a miss, whether or not this replica has the value.
-import { type Filled, fill, reuse } from "@quorate/counters";
+import { type Filled, fill, reuse, uncounted } from "@quorate/counters";
 import { ByteMap } from "./byte-map.ts";
 import { type ByteString, copyOf } from "./byte-string.ts";
 
@@ -9,6 +9,8 @@ export interface CacheLimits {
   readonly entries: number;
   /** The size of all keys together. */
   readonly keyBytes: number;
+  /** The size of a key, if its length does not bound the memory of its value. Default: the length. */
+  readonly sizeOf?: (key: ByteString) => number;
 }
 
 /**
@@ -49,7 +51,8 @@ function byString<Value>(compute: (key: ByteString) => Value, limits: CacheLimit
   return (key) => {
     const known = entries.get(key);
     if (known !== undefined) return reuse(known);
-    if (entries.size >= limits.entries || keyBytes + key.length > limits.keyBytes) {
+    const size = limits.sizeOf === undefined ? key.length : uncounted(() => limits.sizeOf!(key));
+    if (entries.size >= limits.entries || keyBytes + size > limits.keyBytes) {
       entries.clear();
       keyBytes = 0;
     }
@@ -58,7 +61,7 @@ function byString<Value>(compute: (key: ByteString) => Value, limits: CacheLimit
     const filled = fill(() => compute(own));
     if (filled.isWithinLimits) {
       entries.set(own, filled);
-      keyBytes += own.length;
+      keyBytes += size;
     }
     return filled.value;
   };

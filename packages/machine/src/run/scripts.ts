@@ -8,6 +8,7 @@ import type { MemberNumber } from "@quorate/core";
 import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { Records, RecordsName } from "../accounts/records.ts";
+import { scriptSize } from "../accounts/script-size.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Arguments, ScriptObserver } from "../base/command.ts";
 import { endOf } from "../base/layout.ts";
@@ -68,7 +69,7 @@ export class Scripts {
   use(source: ByteString, idOf: (source: ByteString) => ByteString): void {
     const { rateLimits, author, budget, isByzantine, isQuery } = this.#context;
     budget.useScript(source);
-    if (isByzantine && !isQuery) rateLimits.spendOnScript(author, idOf(source), source.length);
+    if (isByzantine && !isQuery) rateLimits.spendOnScript(author, idOf(source), scriptSize(source));
   }
 
   /** Runs a script, which may select another database for itself. With `mayExceedMemory`, it may add data at `maxmemory`. */

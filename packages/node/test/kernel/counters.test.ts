@@ -1,7 +1,16 @@
 // The counters stop work that declares no price, and all replicas count the same.
 import { LEVEL_MAX } from "@quorate/core";
 import { importCounted } from "@quorate/instrument";
-import { defineModule, guardModules, MemoryStore, type Module, printReply, uncountedModules } from "@quorate/machine";
+import {
+  COMPILED_MAX,
+  defineModule,
+  guardModules,
+  MemoryStore,
+  type Module,
+  printReply,
+  SCRIPT_BYTES_MAX,
+  uncountedModules,
+} from "@quorate/machine";
 import { atEnd, scaled } from "@quorate/test-kit";
 import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
@@ -140,6 +149,21 @@ describe("a script at the limit of bytes", () => {
       expect.stringMatching(BYTES),
     ]);
   });
+});
+
+it("a script counts again after so many others that a replica has forgotten it", () => {
+  const driver = new Driver();
+  const queued = (source: string): Words => ["3", "EVAL", source, "0"];
+  const others = Array.from({ length: COMPILED_MAX }, (_, at) => queued(`return ${at}`)).flat();
+  const long = queued(`--${"x".repeat(0.6 * SCRIPT_BYTES_MAX)}`);
+  const lastOf = (...commands: Words[]) => printReply(driver.run("TXN.EXEC", "0", ...commands.flat()));
+  expect(lastOf(long, long)).not.toContain("error");
+  expect(lastOf(long, others, long)).toContain(`${SCRIPT_BYTES_MAX} bytes`);
+});
+
+it("a short script counts as large if its compiled form is large", () => {
+  const source = "a=b+b+b+b ".repeat(SCRIPT_BYTES_MAX / 30);
+  expect(new Driver().run("EVAL", source, "0")).toMatchObject({ id: "ERR kernel.commandScriptBytes" });
 });
 
 it("one report of a member opens an upgrade only in crash mode", () => {

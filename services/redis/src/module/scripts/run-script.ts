@@ -26,6 +26,7 @@ import {
   type ErrorReply,
   OverBudget,
   type Reply,
+  scriptSize,
   sha1,
   verbatimReply,
   withoutLineBreaks,
@@ -111,7 +112,7 @@ function compilerOf(chunk: "user_script" | "user_function"): (source: ByteString
   // The first line can name the engine. The line numbers must not change.
   const compile = (source: ByteString) =>
     engine.compile(source.startsWith("#!") ? source.replace(/^[^\n]*/, "") : source, chunk);
-  return cached(compile, COMPILED_LIMITS);
+  return cached(compile, { ...COMPILED_LIMITS, sizeOf: scriptSize });
 }
 
 /** These compile the text of a script or of a function library. They throw a `LuaSyntaxError`. */
