@@ -83,7 +83,12 @@ export function countedCode(path) {
     const relativeSpecifierOf = (specifier) => (isShared(specifier) ? specifier + COPY : specifier);
     tool ??= loadTool();
     return JSON.stringify(
-      tool.instrument(source, { file: path, isInterpreter: INTERPRETERS.test(name), relativeSpecifierOf }),
+      tool.instrument(source, {
+        file: path,
+        isInterpreter: INTERPRETERS.test(name),
+        hasByteStrings: true,
+        relativeSpecifierOf,
+      }),
     );
   };
   toolVersion ??= versionOfTool();

@@ -20,10 +20,24 @@ const POINTER_BYTES = 8;
 /** An element of an array that grows, and an entry of a hash table. While V8 grows one, it has both the old and the new memory. */
 const PUSHED_BYTES = 20;
 const ENTRY_BYTES = 88;
+/** The first element of an array that grows reserves room for 16 more. */
+const GROWING_BYTES = 128;
 /** Shorter strings are compared or hashed in the time of a tick or two. */
 const SHORT_LENGTH = 64;
 /** An exception records the stack, and unwinding leaves optimized code. */
 const CATCH_TICKS = 512;
+const TRACE_TICKS = 512;
+const TRACE_BYTES = 640;
+/** V8 fills a shorter gap in an array with holes. After a longer one, it keeps the array in a hash table. */
+const GAP_MAX = 1024;
+/** V8 does not fill gaps in the elements of a larger object. */
+const FILLED_ELEMENTS_MAX = 5000;
+/** To read or move an element of a sparse array. */
+const SPARSE_TICKS = 16;
+/** V8 searches in linear time for a needle up to this length. */
+const NEEDLE_LENGTH_MAX = 250;
+/** To print a fraction exactly, V8 may compute with integers of 1,000 bits. */
+const FRACTION_TICKS = 256;
 /** To print or parse a number. */
 const NUMBER_TICKS = 16;
 
@@ -35,9 +49,23 @@ function lengthOf(value: Any): number {
   return value instanceof Map || value instanceof Set ? value.size : 0;
 }
 
+/** Each function of a module whose strings are not byte strings calls it. */
+export function widen(): void {
+  const tally = runningTally();
+  if (tally !== undefined) tally.hasWideText = true;
+}
+
+/** The size of a string in V8 depends on its history, so no count may look at the string itself. */
+const textBytes = (length: number): number => (runningTally()?.hasWideText === true ? 2 * length : length);
+
+/** Counts the further time for so many elements of an array, if it may be sparse. */
+function visit(value: Any, count: number): void {
+  if (runningTally()?.hasSparseArrays === true && isArray(value)) charge(SPARSE_TICKS * count, 0);
+}
+
 /** The memory of a list or string like this one, with so many elements. */
 function bytesFor(value: Any, length: number): number {
-  if (typeof value === "string") return STRING_BYTES + length;
+  if (typeof value === "string") return STRING_BYTES + textBytes(length);
   if (isArray(value)) return ARRAY_BYTES + POINTER_BYTES * length;
   return isView(value) ? VIEW_BYTES + ((value as Uint8Array).BYTES_PER_ELEMENT ?? 1) * length : 0;
 }
@@ -55,12 +83,24 @@ function spanOf(length: number, start: Any = 0, end: Any = length): number {
 
 // Operators
 
-/** The result of `+` or of a template, or the right side of `+=`. V8 joins the parts of a string later, at this cost. */
+/** The result of `+`, `+=` or a template. V8 joins the parts of a string later, at this cost. */
 export function sum<T>(value: T): T {
   if (typeof value === "string") {
-    if (value.length > SHORT_LENGTH) create(0, STRING_BYTES + value.length);
-    else counters.bytes -= STRING_BYTES + value.length;
+    if (value.length > SHORT_LENGTH) create(0, STRING_BYTES + textBytes(value.length));
+    else counters.bytes -= STRING_BYTES + textBytes(value.length);
   }
+  return value;
+}
+
+/** The right side of `+=`, if V8 joins all parts at once. `builders.ts` of `@quorate/instrument` finds these places. */
+export function part<T>(value: T): T {
+  if (typeof value === "string") create(0, textBytes(value.length));
+  return value;
+}
+
+/** The result of such an assignment. */
+export function appended<T>(value: T): T {
+  if (typeof value === "string") counters.bytes -= STRING_BYTES;
   return value;
 }
 
@@ -77,18 +117,34 @@ export function compared<T>(value: T, other: unknown): T {
   return value;
 }
 
-/** The target of `target[at] = value`. Without `at`, the assignment may add an element. */
-export function stored<T>(target: T, at?: unknown): T {
-  if (isArray(target)) {
-    if (!((at as number) < target.length))
-      charge(0, typeof at === "number" && at > target.length ? ENTRY_BYTES : PUSHED_BYTES);
-  } else if (!isView(target)) charge(8 + (typeof at === "string" ? at.length >> 3 : 0), ENTRY_BYTES);
+/** The key of `target[at] = value`. */
+export function place<T>(at: T, target: Any): T {
+  if (isView(target)) return at;
+  if (typeof at !== "number") charge(32 + (lengthOf(at) >> 3), ENTRY_BYTES + lengthOf(at));
+  else if (!isArray(target)) charge(32, ENTRY_BYTES + (at < FILLED_ELEMENTS_MAX ? gapBytes(at) : 0));
+  else if (at === target.length) charge(0, PUSHED_BYTES);
+  else if (at > target.length) create(32, ENTRY_BYTES + gapBytes(leaveGap(at - target.length)));
+  else if (!(at >= 0 && Number.isInteger(at)) || runningTally()?.hasSparseArrays === true) charge(32, ENTRY_BYTES);
+  return at;
+}
+
+/** The target of such an assignment, if a price cannot get both it and the key. */
+export function stored<T>(target: T): T {
+  if (!isView(target)) charge(32, ENTRY_BYTES);
   return target;
+}
+
+const gapBytes = (gap: number): number => 12 * positive(Math.min(gap, GAP_MAX));
+
+function leaveGap(gap: number): number {
+  const tally = runningTally();
+  if (gap >= GAP_MAX && tally !== undefined) tally.hasSparseArrays = true;
+  return gap;
 }
 
 /** The new value of a property `length`. */
 export function resized<T>(length: T, target: Any): T {
-  if (isArray(target)) create(0, POINTER_BYTES * positive((length as number) - target.length));
+  if (isArray(target)) create(0, POINTER_BYTES * positive(leaveGap((length as number) - target.length)));
   return length;
 }
 
@@ -97,6 +153,12 @@ export function caught(error: unknown): void {
   if (error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded")) throw error;
   if (error !== undefined && error === runningTally()?.error) throw error;
   charge(CATCH_TICKS, 0);
+}
+
+/** A new object that may be an `Error`, which records the stack. */
+export function traced<T>(value: T): T {
+  if (value instanceof Error) charge(TRACE_TICKS, TRACE_BYTES);
+  return value;
 }
 
 // Large integers. Their size has a limit, so that the operators without a price take bounded time.
@@ -122,6 +184,21 @@ export function big<T>(value: T): T {
   return value;
 }
 
+/** The result of another operator, which takes linear time. */
+export function bigSum<T>(value: T): T {
+  if (typeof value !== "bigint") return value;
+  if (value >= LARGE || value <= -LARGE) return big(value);
+  counters.bytes -= 32;
+  return value;
+}
+
+/** The first argument of `BigInt.asUintN`. */
+export function width(bits: number): number {
+  checkBits(bits);
+  create(0, positive(bits / 8));
+  return bits;
+}
+
 /** The right side of `<<` and `>>`. A negative distance reverses the direction. */
 export function distance<T>(bits: T): T {
   if (typeof bits === "bigint") checkBits(Math.abs(Number(bits)));
@@ -140,6 +217,7 @@ export function power(base: Any, exponent: Any): Any {
 /** A receiver that a built-in function reads once, element by element. */
 export function read<T>(value: T): T {
   charge(typeof value === "string" ? value.length >> 2 : 2 * lengthOf(value), 0);
+  visit(value, lengthOf(value));
   return value;
 }
 
@@ -147,12 +225,41 @@ export function read<T>(value: T): T {
 export function copied<T>(value: T): T {
   const length = lengthOf(value);
   create(typeof value === "string" ? length >> 2 : length, bytesFor(value, length));
+  visit(value, length);
   return value;
+}
+
+/** The result of `filter` grows like an array to which a loop pushes. */
+export function filtered<T>(value: T): T {
+  if (isList(value)) charge(0, GROWING_BYTES + 4 * lengthOf(value));
+  return copied(value);
+}
+
+/** In another case, a character can become three. */
+export function recased<T>(value: T): T {
+  if (typeof value !== "string") return value;
+  const isWide = runningTally()?.hasWideText === true;
+  create(isWide ? 4 * value.length : value.length >> 2, bytesFor(value, (isWide ? 3 : 1) * value.length));
+  return value;
+}
+
+/** A number that is printed with a given number of digits. */
+export function rounded<T>(value: T): T {
+  if (typeof value === "number") charge(FRACTION_TICKS, 0);
+  return value;
+}
+
+/** The receiver of `toString`. */
+export function printed<T>(value: T): T {
+  if (isList(value)) countJoin(value, 1);
+  else if (typeof value === "number" && !Number.isSafeInteger(value)) charge(FRACTION_TICKS, 0);
+  return big(value);
 }
 
 /** A list whose elements a built-in function moves as one block. */
 export function moved<T>(value: T): T {
   if (isList(value)) charge(isArray(value) ? value.length >> 2 : (value as Uint8Array).byteLength >> 6, 0);
+  if (isArray(value)) visit(value, value.length);
   return value;
 }
 
@@ -177,11 +284,15 @@ export function grown<T>(value: T): T {
 /** The source of a new collection: a length, a collection or an iterator. Each element takes `each` bytes. */
 export function items(source: Any, each: number = PUSHED_BYTES): Any {
   const ticks = each >= ENTRY_BYTES ? 32 : 1;
-  if (typeof source === "number") create(0, each * positive(source));
-  else if (isArray(source)) create(ticks * source.length, each * source.length);
-  else if (isView(source)) create(each < POINTER_BYTES ? 0 : 4 * lengthOf(source), each * lengthOf(source));
-  else if (typeof source === "string" || source instanceof Set)
-    create((4 + ticks) * lengthOf(source), each * lengthOf(source));
+  // A typed array above 64 bytes has its memory outside of the heap.
+  if (typeof source === "number") create(each * source > 64 ? 32 : 0, each * positive(source));
+  else if (isArray(source)) {
+    create(ticks * source.length, each * source.length);
+    visit(source, source.length);
+  } else if (isView(source)) create(each < POINTER_BYTES ? 0 : 4 * lengthOf(source), each * lengthOf(source));
+  else if (typeof source === "string")
+    create((4 + ticks) * source.length, (each + 24 * textBytes(1) - 24) * source.length);
+  else if (source instanceof Set) create((4 + ticks) * source.size, each * source.size);
   else if (source === undefined || source === null || source instanceof ArrayBuffer) return source;
   else if (typeof source[Symbol.iterator] === "function") return iterated(source, each, ticks);
   else create(4 * positive(source.length), each * positive(source.length));
@@ -267,13 +378,20 @@ export function parseJson(text: string, reviver?: Any): unknown {
   return JSON.parse(text, reviver);
 }
 
+const ESCAPED = /[^ !#-[\]-\ud7ff]/;
+
 /** A value can contain one long part many times, so each part is counted when it is reached. */
 export function printJson(value: unknown, replacer?: Any, space?: string | number): string {
   if (isArray(replacer)) throw new TypeError("JSON.stringify with a list of names has no price; pass a function");
   function count(this: unknown, name: string, part: unknown): unknown {
     const result = replacer ? replacer.call(this, name, part) : part;
     const length = name.length + (typeof result === "string" ? result.length : 0);
-    create(32 + length, (space === undefined ? 16 : 1024) + length);
+    // A character takes up to six in the result.
+    const size =
+      length > SHORT_LENGTH && (ESCAPED.test(name) || ESCAPED.test(typeof result === "string" ? result : ""))
+        ? 6 * length
+        : length;
+    create(32 + length, (space === undefined ? 16 : 1024) + textBytes(size));
     return result;
   }
   return made(JSON.stringify(value, count, space));
@@ -284,18 +402,22 @@ export function printJson(value: unknown, replacer?: Any, space?: string | numbe
 export function slice(value: Any, ...args: Any[]): Any {
   // A part of a string shares its memory.
   if (typeof value === "string") counters.bytes -= STRING_BYTES;
-  else if (isList(value)) create(4, bytesFor(value, spanOf(value.length, args[0], args[1])));
-  else if (value instanceof ArrayBuffer) create(0, VIEW_BYTES + spanOf(value.byteLength, args[0], args[1]));
+  else if (isList(value)) {
+    const count = spanOf(value.length, args[0], args[1]);
+    create(4, bytesFor(value, count));
+    visit(value, count);
+  } else if (value instanceof ArrayBuffer) create(0, VIEW_BYTES + spanOf(value.byteLength, args[0], args[1]));
   return value.slice(...args);
 }
 
 export function fill(value: Any, ...args: Any[]): Any {
   if (isList(value)) charge(spanOf(value.length, args[1], args[2]) >> (isArray(value) ? 0 : 4), 0);
+  if (isArray(value)) visit(value, spanOf(value.length, args[1], args[2]));
   return value.fill(...args);
 }
 
 export function copyWithin(value: Any, ...args: Any[]): Any {
-  if (isList(value)) charge(spanOf(value.length, args[1], args[2]) * (isArray(value) ? 4 : 1 / 16), 0);
+  if (isList(value)) charge(spanOf(value.length, args[1], args[2]) * (isArray(value) ? 16 : 1 / 16), 0);
   return value.copyWithin(...args);
 }
 
@@ -303,18 +425,34 @@ export function splice(value: Any, ...args: Any[]): Any {
   if (!isArray(value)) return value.splice(...args);
   const rest = spanOf(value.length, args[0]);
   const removed = args.length < 2 ? rest : Math.min(rest, positive(args[1]));
-  create(rest >> 2, ARRAY_BYTES + POINTER_BYTES * removed + PUSHED_BYTES * args.length);
+  create(rest >> 1, ARRAY_BYTES + POINTER_BYTES * removed + PUSHED_BYTES * args.length);
+  visit(value, rest);
   return (value as Any).splice(...args);
 }
 
 /** Counts a search that has passed so many elements. A text with many near matches makes a search read the needle again and again. */
 function searched(value: Any, needle: Any, passedCount: number): void {
   const length = typeof needle === "string" ? needle.length : 1;
-  if (typeof value === "string") charge(2 + (length <= 1 ? passedCount >> 5 : passedCount + length), 0);
+  // V8 looks for one byte of a character, which each character of a wide text can contain.
+  if (typeof value === "string") charge(2 + (textBytes(length) <= 1 ? passedCount >> 5 : passedCount + length), 0);
   else charge(2 + (isArray(value) ? passedCount * (1 + (length >> 5)) : passedCount >> 2), 0);
+  visit(value, passedCount);
+}
+
+/** V8 compares a long needle at each place where its end occurs. That can take quadratic time, so each such place is counted. */
+function indexOfLong(text: string, needle: string, from: number): number {
+  const offset = needle.length - NEEDLE_LENGTH_MAX;
+  const end = needle.slice(offset);
+  for (let at = indexOf(text, end, from + offset); at >= 0; at = indexOf(text, end, at + 1)) {
+    charge(needle.length >> 2, 0);
+    if (text.startsWith(needle, at - offset)) return at - offset;
+  }
+  return -1;
 }
 
 export function indexOf(value: Any, ...args: Any[]): Any {
+  if (typeof value === "string" && typeof args[0] === "string" && args[0].length > NEEDLE_LENGTH_MAX)
+    return indexOfLong(value, args[0], positive(args[1]));
   const at = value.indexOf(...args);
   if (typeof value === "string" || isList(value))
     searched(value, args[0], positive((at < 0 ? value.length : at) - positive(args[1])));
@@ -335,6 +473,7 @@ export function lastIndexOf(value: Any, ...args: Any[]): Any {
   const at = value.lastIndexOf(...args);
   const from = args[1] >= 0 ? Math.min(value.length, args[1]) : value.length;
   if (length <= SHORT_LENGTH) charge(2 + positive(((from - at) * length) / 2), 0);
+  visit(value, positive(from - at));
   return at;
 }
 
@@ -344,13 +483,16 @@ export function join(value: Any, ...args: Any[]): Any {
 }
 
 function countJoin(list: Any, separatorLength: number): void {
-  let [ticks, bytes] = [4 * list.length, STRING_BYTES + (POINTER_BYTES + separatorLength) * list.length];
+  // A sparse array can be very long, so the loop is paid before it runs.
+  create(4 * list.length, STRING_BYTES + (POINTER_BYTES + textBytes(separatorLength)) * list.length);
+  visit(list, list.length);
+  let [ticks, bytes] = [0, 0];
   for (let at = 0; at < list.length; at++) {
     const item = list[at];
-    if (typeof item === "string") bytes += item.length;
+    if (typeof item === "string") bytes += textBytes(item.length);
     else if (isList(item)) countJoin(item, 1);
     else {
-      ticks += NUMBER_TICKS;
+      ticks += Number.isSafeInteger(item) ? NUMBER_TICKS : 4 * NUMBER_TICKS;
       bytes += STRING_BYTES;
     }
   }
@@ -363,7 +505,7 @@ export function flat(value: Any, ...args: Any[]): Any {
 }
 
 function countFlat(list: readonly unknown[], depth: number): void {
-  create(8 + 8 * list.length, PUSHED_BYTES * list.length);
+  create(8 + 8 * list.length, GROWING_BYTES + PUSHED_BYTES * list.length);
   if (depth >= 1) for (const item of list) if (isArray(item)) countFlat(item, depth - 1);
 }
 
@@ -381,6 +523,7 @@ export function concat(value: Any, ...args: Any[]): Any {
   if (typeof value === "string" || isArray(value)) {
     const length = args.reduce((count, item) => count + Math.max(1, lengthOf(item)), value.length);
     create(args.length, bytesFor(value, length));
+    visit(value, length);
   }
   return value.concat(...args);
 }
@@ -407,7 +550,10 @@ function countMatches(text: string, pattern: string | RegExp, most: number): num
 export function split(value: Any, ...args: Any[]): Any {
   if (typeof value === "string") {
     const count = 1 + countMatches(value, args[0] ?? "", args[1] ?? Number.POSITIVE_INFINITY);
-    create(8 * count, ARRAY_BYTES + (args[0] === "" ? POINTER_BYTES : STRING_BYTES + PUSHED_BYTES) * count);
+    create(
+      8 * count,
+      ARRAY_BYTES + (args[0] === "" && textBytes(1) === 1 ? POINTER_BYTES : STRING_BYTES + PUSHED_BYTES) * count,
+    );
   }
   return value.split(...args);
 }
@@ -420,6 +566,17 @@ export function match(value: Any, ...args: Any[]): Any {
   return value.match(...args);
 }
 
+export function matchAll(value: Any, ...args: Any[]): Any {
+  return typeof value === "string" ? countedMatches(read(value).matchAll(args[0])) : value.matchAll(...args);
+}
+
+function* countedMatches(matches: Iterable<RegExpMatchArray>): Generator<RegExpMatchArray> {
+  for (const each of matches) {
+    charge(32, 128 + (STRING_BYTES + POINTER_BYTES) * each.length);
+    yield each;
+  }
+}
+
 function replaced(text: string, isAll: boolean, pattern: Any, by: Any): string {
   const count = countMatches(text, pattern, isAll ? Number.POSITIVE_INFINITY : 1);
   const method = isAll && typeof pattern === "string" ? "replaceAll" : "replace";
@@ -427,10 +584,10 @@ function replaced(text: string, isAll: boolean, pattern: Any, by: Any): string {
     // `$&` and `$1` repeat parts of one match, but the other forms repeat the text around it.
     const references = String(by).split("$").length - 1;
     const repeated = references * text.length * (/\$[`']/.test(by) ? count : 1);
-    create(16 * count, STRING_BYTES + text.length + repeated + count * (STRING_BYTES + String(by).length));
+    create(16 * count, STRING_BYTES * (1 + count) + textBytes(text.length + repeated + count * String(by).length));
     return text[method](pattern, by);
   }
-  create(32 * count, STRING_BYTES + text.length + 256 * count);
+  create(32 * count, STRING_BYTES + textBytes(text.length) + 256 * count);
   return text[method](pattern, (...found: unknown[]) => sum(String(by(...found))));
 }
 
@@ -446,7 +603,7 @@ export function replaceAll(value: Any, ...args: Any[]): Any {
 
 /** Counts one search of a regular expression from `from`. The repository checks that none of its patterns backtracks. */
 function matched(pattern: RegExp, text: string, from: number, isFound: boolean): void {
-  // A sticky pattern that fails does not say how far it has read. The patterns of lexers fail at once.
+  // A sticky pattern that fails does not say how far it has read. The build refuses one that can fail late.
   const end = pattern.sticky || (pattern.global && isFound) ? pattern.lastIndex : text.length;
   charge(8 + (positive(end - from) >> 1), 0);
 }

@@ -39,6 +39,10 @@ export class Tally {
   bytes = 0;
   /** The bytes that stay in memory after a nested command has ended. */
   heldBytes = 0;
+  /** Whether code has run whose strings may take two bytes for each character. */
+  hasWideText = false;
+  /** Whether the work has left a large gap in an array. V8 keeps such an array in a hash table. */
+  hasSparseArrays = false;
   private readonly ticksMax: number;
   private readonly bytesMax: number;
   /** The ticks that `counters` has received so far. */

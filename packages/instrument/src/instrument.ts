@@ -12,6 +12,10 @@ export interface InstrumentOptions {
   readonly file: string;
   /** The file is the core of an interpreter that counts each operation of its programs itself. Default: false. */
   readonly isInterpreter?: boolean;
+  /** All long strings of the file have characters from 0 to 255. Otherwise each character counts as two bytes. Default: false. */
+  readonly hasByteStrings?: boolean;
+  /** Gets the places that the counters cannot follow, if there are any. Default: it throws an `UncountableError`. */
+  readonly onRefusals?: (refusals: readonly string[]) => void;
   /** Returns the specifier that the counted file imports in place of a relative one. Default: the same. */
   readonly relativeSpecifierOf?: (specifier: string) => string;
 }
@@ -33,7 +37,12 @@ const COUNTED_PACKAGE = /^(quorate|@quorate\/(?!core$).*)$/;
 
 /** Throws an `UncountableError` if the file uses a built-in function without a price, or keeps state between commands. */
 export function instrument(source: string, options: InstrumentOptions): Instrumented {
-  const { file, isInterpreter = false, relativeSpecifierOf = (specifier) => specifier } = options;
+  const {
+    file,
+    hasByteStrings = false,
+    isInterpreter = false,
+    relativeSpecifierOf = (specifier) => specifier,
+  } = options;
   const plain = transformSync(source, {
     loader: /\.m?ts$/.test(file) ? "ts" : "js",
     sourcefile: file,
@@ -54,6 +63,7 @@ export function instrument(source: string, options: InstrumentOptions): Instrume
   );
   const output = rewrite(plain.code, program, {
     isInterpreter,
+    hasByteStrings,
     hasBigInts: /bigint|\b\d\w*n\b/i.test(source),
     isLibrary: (specifier, name) =>
       !specifier.startsWith(".") && !COUNTED_PACKAGE.test(specifier) && name !== "invariant",
@@ -63,9 +73,13 @@ export function instrument(source: string, options: InstrumentOptions): Instrume
     },
     refuse,
   });
-  if (refusals.length > 0) throw new UncountableError(refusals.join("\n"));
+  if (refusals.length > 0) (options.onRefusals ?? throwRefusals)(refusals);
   const map = output.generateDecodedMap({ source: file, hires: "boundary" });
   return { code: output.toString(), map: remapping([{ ...map, version: 3 }, plain.map], () => null).toString() };
+}
+
+function throwRefusals(refusals: readonly string[]): never {
+  throw new UncountableError(refusals.join("\n"));
 }
 
 /** The code with its source map in a comment. */

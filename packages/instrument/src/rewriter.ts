@@ -13,11 +13,14 @@ import type {
   Program,
 } from "acorn";
 import MagicString from "magic-string";
+import { type Builders, buildersIn } from "./builders.ts";
+import { refusalOfPattern } from "./patterns.ts";
 import {
   childrenOf,
   declaredIn,
   isFunction,
   isNoString,
+  isPure,
   isReference,
   type Node,
   namesIn,
@@ -45,6 +48,8 @@ export interface RewriteOptions {
   readonly isInterpreter: boolean;
   /** Whether the file computes with `BigInt`. Otherwise its arithmetic needs no price. */
   readonly hasBigInts: boolean;
+  /** Whether each character of the file's strings fits into a byte. */
+  readonly hasByteStrings: boolean;
   /** Whether the functions of an imported file are not counted. A call then pays for the size of its arguments and its result. */
   isLibrary(specifier: string, name: string): boolean;
   /** The specifier that the counted file imports in place of this one. */
@@ -57,6 +62,10 @@ const TICK = "(--$left.ticks | $left.bytes) < 0 && $prices.empty()";
 const LOOP = /^(For|ForIn|ForOf|While|DoWhile)Statement$/;
 const COMPARISON = /^([=!]==?|[<>]=?)$/;
 
+/** V8 also creates a prototype for each generator function. */
+const closuresIn = ({ generator }: FunctionNode): number => (generator ? 8 : 1);
+const isNumeral = (node: Node): boolean => node.type === "Literal" && typeof node.value === "number";
+
 export function rewrite(code: string, program: Program, options: RewriteOptions): MagicString {
   return new Rewriter(code, program, options).output;
 }
@@ -67,6 +76,7 @@ class Rewriter {
   readonly #options: RewriteOptions;
   /** Each other name is a global. */
   readonly #declared: ReadonlySet<string>;
+  readonly #builders: Builders;
   readonly #libraries = new Set<string>();
   /** The variables of the current statement of the top level that never hold a string. */
   #numbers: ReadonlySet<string> = new Set();
@@ -80,6 +90,7 @@ class Rewriter {
     this.#code = code;
     this.#options = options;
     this.#declared = declaredIn(program);
+    this.#builders = buildersIn(program);
     for (const statement of program.body) this.#import(statement);
     for (const statement of program.body) {
       this.#numbers = variablesWithoutStrings(statement);
@@ -108,7 +119,8 @@ class Rewriter {
     if (isFunction(node)) this.#function(node, parent);
     else if (isLoop) this.#loop(node as Node & { body: Node });
     else this.#price(node, parent, grandparent);
-    if (isCode || isLoop) this.#closures = outerClosures + (isCode ? 1 : 0);
+    if (this.#builders.starts.has(node) && !this.#isNumber(node)) this.#pass(node, "sum");
+    if (isCode || isLoop) this.#closures = outerClosures + (isCode ? closuresIn(node as FunctionNode) : 0);
   }
 
   #text({ end, start }: Node): string {
@@ -146,6 +158,7 @@ class Rewriter {
     if (this.#options.isInterpreter && parent.type !== "CallExpression" && !node.generator) return;
     const bytes = BYTES.closure * this.#closures + (node.generator ? BYTES.generator : 0);
     const counts = this.#entry(node.params, bytes);
+    if (!this.#options.hasByteStrings) counts.unshift("$prices.widen()");
     if (node.body.type === "BlockStatement") this.output.appendLeft(node.body.start + 1, ` ${counts.join("; ")};`);
     else this.#wrap(node.body, `(${counts.join(", ")}, `, ")");
   }
@@ -169,8 +182,18 @@ class Rewriter {
         break;
       case "ArrayExpression":
         // V8 creates no array for `[a, b] = [b, a]`.
-        if (this.#targetOf(parent)?.type !== "ArrayPattern")
-          this.#allocate(node, BYTES.array + BYTES.element * node.elements.length);
+        if (this.#targetOf(parent)?.type !== "ArrayPattern") {
+          const mayGrow = node.elements.length === 0 || parent.type === "VariableDeclarator";
+          this.#allocate(node, (mayGrow ? BYTES.growingArray : BYTES.array) + BYTES.element * node.elements.length);
+        }
+        break;
+      case "Literal": {
+        const why = node.regex && refusalOfPattern(node.regex.pattern, node.regex.flags);
+        if (why !== undefined) this.#options.refuse(node, why);
+        break;
+      }
+      case "UnaryExpression":
+        if (node.operator === "+") this.#pass(node.argument, "passed");
         break;
       case "SpreadElement":
         this.#pass(node.argument, parent.type === "ObjectExpression" ? "fields" : "items");
@@ -179,7 +202,7 @@ class Rewriter {
         this.#destructure(node.id, node.init);
         break;
       case "TemplateLiteral":
-        if (node.expressions.length > 0 && parent.type !== "TaggedTemplateExpression") this.#pass(node, "sum");
+        if (node.expressions.length > 0) this.#pass(parent.type === "TaggedTemplateExpression" ? parent : node, "sum");
         break;
       case "BinaryExpression":
         this.#operator(node, parent);
@@ -248,13 +271,11 @@ class Rewriter {
       const isPart = parent.type === "BinaryExpression" && parent.operator === "+";
       const isIndex = parent.type === "BinaryExpression" && !COMPARISON.test(parent.operator);
       if (!isPart && !isIndex && !this.#isNumber(node)) this.#pass(node, "sum");
+      if (this.#options.hasBigInts && !this.#options.isInterpreter && !isNumeral(left) && !isNumeral(right))
+        this.#pass(node, "bigSum");
     } else if (this.#options.isInterpreter) return;
     else if (COMPARISON.test(operator)) this.#comparison(left, right);
-    else if (
-      !this.#options.hasBigInts ||
-      [left, right].some((side) => side.type === "Literal" && typeof side.value === "number")
-    )
-      return;
+    else if (!this.#options.hasBigInts || isNumeral(left) || isNumeral(right)) return;
     else if (operator === "**") {
       const at = this.#code.indexOf("**", left.end);
       this.output.update(at, at + 2, ",");
@@ -267,6 +288,7 @@ class Rewriter {
     if (operator === "<<" || operator === ">>") this.#pass(right, "distance");
     if (operator === "/" || operator === "%") this.#pass(dividend, "big");
     else if (operator === "*" || operator === "<<" || operator === ">>") this.#pass(result, "big");
+    else if (/^[-+&|^]$/.test(operator)) this.#pass(result, "bigSum");
   }
 
   /** Only a variable can be evaluated twice without an effect. */
@@ -280,22 +302,23 @@ class Rewriter {
   #assignment(node: AssignmentExpression): void {
     const { left, operator, right } = node;
     if (operator === "=") this.#destructure(left, right);
-    if (operator === "+=" && !this.#isNumber(left) && !this.#isNumber(right)) this.#pass(right, "sum");
+    if (operator === "+=" && !this.#isNumber(left)) {
+      if (this.#builders.appends.has(node)) {
+        if (!this.#isNumber(right)) this.#pass(right, "part");
+        this.#pass(node, "appended");
+      } else if (!this.#isNumber(right) || (left.type === "Identifier" && !this.#options.isInterpreter))
+        this.#pass(node, "sum");
+    }
     if (this.#options.isInterpreter) return;
     if (operator === "**=" && this.#options.hasBigInts)
       this.#options.refuse(node, "**= has no price; write a = a ** b");
-    if (this.#options.hasBigInts && !(right.type === "Literal" && typeof right.value === "number"))
-      this.#arithmetic(operator.slice(0, -1), node, right, right);
-    if (left.type !== "MemberExpression" || !/^(=|\?\?=|\|\|=)$/.test(operator)) return;
-    if (left.computed) {
-      const key = left.property.type === "UpdateExpression" ? left.property.argument : left.property;
-      this.#pass(
-        left.object,
-        "stored",
-        key.type === "Identifier" || key.type === "Literal" ? this.#text(key) : undefined,
-      );
-    } else if (propertyOf(left) === "length" && left.object.type === "Identifier")
-      this.#pass(right, "resized", left.object.name);
+    if (this.#options.hasBigInts && !isNumeral(right)) this.#arithmetic(operator.slice(0, -1), node, right, right);
+    if (left.type !== "MemberExpression") return;
+    const target = isPure(left.object) ? this.#text(left.object) : undefined;
+    if (propertyOf(left) === "length") this.#pass(right, "resized", (operator === "=" && target) || "[]");
+    else if (!left.computed || !/^(=|\?\?=|\|\|=)$/.test(operator)) return;
+    else if (target === undefined) this.#pass(left.object, "stored");
+    else this.#pass(left.property, "place", target);
   }
 
   #catch({ body, param }: CatchClause): void {
@@ -310,11 +333,13 @@ class Rewriter {
     const each = ELEMENT_BYTES.get(name);
     if (each !== undefined) this.#pass(node.arguments[0], "items", each);
     if (name === "Function") this.#pass(node.arguments.at(-1), "compiled");
+    if (name.endsWith("Error")) this.#pass(node, "traced");
     this.#allocate(node, each === undefined ? BYTES.instance : BYTES.collection);
   }
 
   #call(node: CallExpression): void {
     const { callee } = node;
+    if (callee.type === "Super") this.#pass(node, "traced");
     const [root = "", method = ""] = [rootOf(callee), propertyOf(callee)];
     if (this.#libraries.has(root)) {
       this.#method(node, { each: "passed", result: "made" });
@@ -326,6 +351,7 @@ class Rewriter {
       return;
     else if (callee.object.type === "Identifier" && !this.#declared.has(root)) {
       if (method === "from") this.#pass(node.arguments[0], "items");
+      if (method === "asUintN" && node.arguments[0]?.type !== "Literal") this.#pass(node.arguments[0], "width");
       if (method === "from" || method === "of") this.#allocate(node, BYTES.collection);
     } else if (REFUSED_METHODS.has(method)) this.#options.refuse(node, `the method ${method} has no price`);
     else if (/^(apply|bind|call)$/.test(method) && METHODS.has(propertyOf(callee.object) ?? ""))

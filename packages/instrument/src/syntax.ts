@@ -76,6 +76,12 @@ export function rootOf(node: Node): string | undefined {
   return node.type === "Identifier" ? node.name : undefined;
 }
 
+/** Whether an expression is a variable or a chain of properties such as `this.a.b`, which a price may evaluate a second time. */
+export function isPure(node: Node): boolean {
+  if (node.type === "MemberExpression") return !node.computed && isPure(node.object);
+  return node.type === "Identifier" || node.type === "ThisExpression";
+}
+
 /** The name of a property that is written with a dot, or as a string in brackets. */
 export function propertyOf(node: Node): string | undefined {
   if (node.type !== "MemberExpression") return undefined;

@@ -24,22 +24,26 @@ function byName<Price>(rows: readonly (readonly [names: string, price: Price])[]
 }
 
 const REPLACED =
-  "concat copyWithin exec fill flat flatMap includes indexOf join lastIndexOf match replace replaceAll slice sort splice split test toSorted";
+  "concat copyWithin exec fill flat flatMap includes indexOf join lastIndexOf match matchAll replace replaceAll slice sort splice split test toSorted";
 
 export const METHODS: ReadonlyMap<string, MethodPrice> = byName<MethodPrice>([
   ["at charAt charCodeAt clear codePointAt next pop return throw valueOf", {}],
   ["bind entries keys subarray substring values", { bytes: 96 }],
   ["every find findIndex findLast findLastIndex forEach reduce reduceRight some", { hasCallback: true }],
-  ["delete endsWith get has startsWith", { first: ["key"] }],
+  ["delete get has", { first: ["key"] }],
+  ["endsWith startsWith", { first: ["read"] }],
   ["add", { receiver: "grown", first: ["key"] }],
   ["set", { receiver: "grown", first: ["key", "moved"] }],
   ["push", { bytesForEach: 20 }],
   ["shift", { receiver: "moved" }],
   ["unshift", { receiver: "moved", bytesForEach: 20 }],
-  ["matchAll reverse search trim trimEnd trimStart", { receiver: "read", bytes: 32 }],
-  ["filter map toLowerCase toReversed toSpliced toUpperCase with", { receiver: "copied" }],
-  ["padEnd padStart repeat toExponential toFixed toPrecision", { result: "made" }],
-  ["toString", { receiver: "big", result: "made" }],
+  ["reverse search trim trimEnd trimStart", { receiver: "read", bytes: 32 }],
+  ["map toReversed toSpliced with", { receiver: "copied" }],
+  ["filter", { receiver: "filtered" }],
+  ["toLowerCase toUpperCase", { receiver: "recased" }],
+  ["padEnd padStart repeat", { result: "made" }],
+  ["toExponential toFixed toPrecision", { receiver: "rounded", result: "made" }],
+  ["toString", { receiver: "printed", result: "made" }],
   ["decode encode", { each: "passed", result: "made" }],
   ["apply call", { each: "moved", result: "made" }],
   ...words(REPLACED).map((name) => [name, { replacement: name }] as const),
@@ -102,6 +106,8 @@ export const TOP_LEVEL_GLOBALS: ReadonlySet<string> = new Set(["globalThis", "Re
 /** The bytes of what an expression creates. */
 export const BYTES = {
   array: 48,
+  /** The first `push` reserves room for 17 elements. */
+  growingArray: 176,
   element: 8,
   object: 24,
   property: 8,

@@ -49,6 +49,19 @@ describe("counted code computes the same as its source", () => {
     );
   });
 
+  it("for a search with a long needle", () => {
+    const source = "(t, s, i) => [t.indexOf(s, i), t.includes(s, i), t.split(s), t.replaceAll(s, '-')]";
+    const [counted, plain] = [countedFunction(source), plainFunction(source)];
+    const runs = (maxLength: number) =>
+      fc.array(fc.constantFrom("a".repeat(130), "a", "b"), { maxLength }).map((parts) => parts.join(""));
+    fc.assert(
+      fc.property(runs(12), runs(2), place, (t, s, i) => {
+        const args = [t, s + "a".repeat(251), i];
+        expect(outcomeOf(counted, args)).toEqual(outcomeOf(plain, args));
+      }),
+    );
+  });
+
   it.for([...METHODS.keys()])("for a method %s of another class, with all its arguments", (name) => {
     const own = { [name]: (...args: unknown[]) => args };
     expect(countedFunction(`(own) => [own.${name}(), own.${name}(1, "b", [3], 4)]`)(own)).toEqual([
@@ -89,6 +102,17 @@ describe("a limit stops", () => {
   });
 });
 
+it.for([
+  ["linear", "let t = ''; for (let i = 0; i < n; i++) t += 'x'; return t;"],
+  ["linear", "let [t, u] = [String(n), '']; for (;;) { t += 'x'; if (t.length > n) return t.slice(1); }"],
+  ["quadratic", "let t = ''; for (let i = 0; i < n; i++) { t += 'x'; t[0]; }"],
+  ["quadratic", "let t = ''; const read = () => t[0]; for (let i = 0; i < n; i++) { t += 'x'; read(); }"],
+  ["quadratic", "const o = { t: '' }; for (let i = 0; i < n; i++) o.t += 'x';"],
+])("appends have a %s price in %s", ([growth, body]) => {
+  const { bytes } = count(() => countedFunction(`(n) => { ${body} }`)(2000));
+  expect(bytes > 2000 * 2000 ? "quadratic" : "linear").toBe(growth);
+});
+
 it("counted code cannot catch a stack overflow, whose depth differs between replicas", () => {
   const run = countedFunction("() => { const f = () => f() + 1; try { f(); } catch { return 0; } }");
   expect(() => count(run)).toThrow("Maximum call stack size exceeded");
@@ -103,6 +127,10 @@ describe("the build refuses", () => {
     ["Math.random() + Date.now()", "Date.now has no price"],
     ["new RegExp(a)", "RegExp has no price"],
     ["[].join.call(a)", "join.call has no price"],
+    ["/(a|bc)*/.test(a)", "a repeated group uses stack"],
+    ["/a*b/y.test(a)", "a sticky pattern must not fail after"],
+    ["/a(?:b+c)?|d/y.test(a)", "a sticky pattern must not fail after"],
+    ["/a(?=b+)/y.test(a)", "a sticky pattern must not fail after"],
     ["async () => 1", "an asynchronous function"],
     ["known.set(a, b)", "'known' keeps state between commands"],
     ["(last = a)", "'last' keeps state between commands"],

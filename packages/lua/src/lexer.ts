@@ -23,7 +23,7 @@ const SPACE = /[ \t\v\f]+/y;
 const NAME = /[A-Za-z_][A-Za-z0-9_]*/y;
 const NUMBER_START = /\.?\d/y;
 const NUMBER_PART = /[A-Za-z0-9_.]*/y;
-const LONG_OPEN = /\[(=*)\[/y;
+const LONG_OPEN = /\[(=*)(\[)?/y;
 
 export class Lexer {
   readonly #source: string;
@@ -151,8 +151,9 @@ export class Lexer {
   /** Text in long brackets, `[==[ … ]==]`. */
   #readLong(what: "string" | "comment"): string | undefined {
     LONG_OPEN.lastIndex = this.#at;
-    const level = LONG_OPEN.exec(this.#source)?.[1];
-    if (level === undefined) return undefined;
+    const found = LONG_OPEN.exec(this.#source);
+    if (found?.[2] === undefined) return undefined;
+    const level = found[1]!;
     const end = this.#source.indexOf(`]${level}]`, this.#at + level.length + 2);
     if (end < 0) throw this.error(`unfinished long ${what}`, "<eof>");
     const text = this.#source.slice(this.#at + level.length + 2, end).replace(/\r\n|\n\r|\r/g, "\n");

@@ -60,6 +60,14 @@ export class Scanner {
     return found;
   }
 
+  /** Reads these sticky patterns in order. If one of them is not next, it reads nothing. */
+  takeAll(patterns: readonly RegExp[]): boolean {
+    const { at } = this;
+    const isFound = patterns.every((pattern) => this.match(pattern) !== undefined);
+    if (!isFound) this.at = at;
+    return isFound;
+  }
+
   /** As `match`, after white space. Throws if the pattern is not next. */
   need(pattern: RegExp, expected: string): string {
     this.peek();

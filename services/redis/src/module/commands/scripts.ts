@@ -60,7 +60,7 @@ function callOf(
 function firstWords(source: ByteString): readonly ByteString[] {
   const line = source.slice(0, source.indexOf("\n") >>> 0);
   if (line.length > FIRST_LINE_BYTES_MAX) throw errors.shebangTooLong(FIRST_LINE_BYTES_MAX);
-  return (line.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((text) => text.replaceAll('"', ""));
+  return (line.match(/(?:[^\s"]|"[^"]*"){1,4096}/g) ?? []).map((text) => text.replaceAll('"', ""));
 }
 
 /** The options in the first line of a script: `#!lua flags=no-writes`. */

@@ -122,7 +122,7 @@ class QueryParser {
   #atom(fields: readonly Field[]): Node | undefined {
     const from = this.#from;
     const { at } = from;
-    if (from.match(/ismissing\s*\(\s*@/iy) !== undefined) {
+    if (from.takeAll([/ismissing\s*/iy, /\(\s*/y, /@/y])) {
       const field = this.#fields.flagged(this.#fields.field(), "INDEXMISSING");
       from.expect(")");
       return { kind: "missing", field };
@@ -193,7 +193,7 @@ class QueryParser {
   #withAttributes(plain: Node | undefined): Node | undefined {
     const from = this.#from;
     from.peek();
-    if (from.match(/=>\s*\{/y) === undefined) return plain;
+    if (!from.takeAll([/=>\s*/y, /\{/y])) return plain;
     let [node, weight, slop, isOrdered] = [plain, 1, undefined as number | undefined, false];
     while (!from.take("}")) {
       const name = from.need(ATTRIBUTE, "$weight | $slop | $inorder | $yield_distance_as | }").toLowerCase();
