@@ -57,7 +57,7 @@ function exponentText(exponent: number): string {
 /** `%.Ng` of a number that is not negative. `keepZeros` is the flag `#`. */
 export function formatGeneral(x: number, precision: number, keepZeros = false): string {
   const significant = Math.max(1, Math.min(precision, 100));
-  const trim = (text: string) => (keepZeros || !text.includes(".") ? text : text.replace(/\.?0+$/, ""));
+  const trim = (text: string) => (keepZeros || !text.includes(".") ? text : text.replace(/\.?0{1,104}$/, ""));
   if (x === 0) return keepZeros && significant > 1 ? `0.${"0".repeat(significant - 1)}` : "0";
   const { digits, exponent } = roundedDigits(x, significant);
   if (exponent < -4 || exponent >= significant) {

@@ -150,7 +150,7 @@ function arrayLength(runtime: Runtime, { sparse }: Settings, table: LuaTable): n
   return largest;
 }
 
-const NUMBER = /-?(?:inf(?:inity)?|nan|0[xX][0-9a-fA-F]+|\d+\.?\d*(?:[eE][-+]?\d+)?)/iy;
+const NUMBER = /-?(?:inf(?:inity)?|nan|0[xX][0-9a-fA-F]+|\d+(?:\.\d*)?(?:[eE][-+]?\d+)?)/iy;
 const SPACE = /[ \t\n\r]*/y;
 
 /** Names of tokens in error messages. */

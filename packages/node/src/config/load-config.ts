@@ -66,7 +66,7 @@ const OTHER_VARIABLES: readonly string[] = [
   "QUORATE_ACCOUNT_KEY",
 ];
 /** Variables that Kubernetes sets in every container if a service is called quorate or quorate-something. */
-const SERVICE_LINK = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$/;
+const SERVICE_LINK = /_(SERVICE_HOST|SERVICE_PORT(_\w{1,63})?|PORT|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$/;
 
 /** Throws `ConfigProblems` if the configuration is invalid. */
 export async function loadConfig(sources: ConfigSources): Promise<LoadedConfig> {

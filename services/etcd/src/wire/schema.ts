@@ -182,11 +182,13 @@ export interface Method {
 /** Code uses the names in camel case. The gateway accepts both forms, and writes the one of the list. */
 function fieldsOf(list: string): Record<string, protobuf.IField> {
   let id = 0;
-  const fields = [...list.matchAll(/(\w+)(\[\])? (\w+)(?:=(\d+))?/g)].map(([, type, isList, name = "", number]) => {
-    id = number === undefined ? id + 1 : Number(number);
-    const field = { type, id, jsonName: name, ...(isList && { rule: "repeated" }) };
-    return [name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()), field];
-  });
+  const fields = [...list.matchAll(/\b(\w{1,64})(\[\])? (\w+)(?:=(\d+))?/g)].map(
+    ([, type, isList, name = "", number]) => {
+      id = number === undefined ? id + 1 : Number(number);
+      const field = { type, id, jsonName: name, ...(isList && { rule: "repeated" }) };
+      return [name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()), field];
+    },
+  );
   return Object.fromEntries(fields);
 }
 

@@ -56,7 +56,7 @@ export function formatExtended({ mantissa, exponent }: Finite): ByteString {
   const digits = (exponent >= 0 ? scaled << BigInt(exponent) : shiftToEven(scaled, -exponent))
     .toString()
     .padStart(18, "0");
-  const fraction = digits.slice(-17).replace(/0+$/, "");
+  const fraction = digits.slice(-17).replace(/0{1,17}$/, "");
   const text = digits.slice(0, -17) + (fraction === "" ? "" : `.${fraction}`);
   return negative && text !== "0" ? `-${text}` : text;
 }

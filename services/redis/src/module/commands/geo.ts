@@ -105,7 +105,10 @@ function centreMember(set: SortedSet | undefined, member: ByteString): Position 
 const distanceText = (metres: number, unit: number): ByteString => (Math.round((metres / unit) * 1e4) / 1e4).toFixed(4);
 
 function coordinatesReply({ longitude, latitude }: Position): Reply {
-  const decimal = (degrees: number): Reply => ({ kind: "decimal", text: degrees.toFixed(17).replace(/\.?0+$/, "") });
+  const decimal = (degrees: number): Reply => ({
+    kind: "decimal",
+    text: degrees.toFixed(17).replace(/\.?0{1,17}$/, ""),
+  });
   return array([decimal(longitude), decimal(latitude)]);
 }
 
