@@ -92,7 +92,7 @@ function mantissaOf(arg: ByteString): ByteString {
 
 function parseHex([, sign, whole = "", fraction = "", exponent = "0"]: RegExpExecArray): number {
   const digits = whole + fraction;
-  const value = Number(BigInt(`0x${digits}`)) * 2 ** (Number(exponent) - 4 * fraction.length);
+  const value = Number(`0x${digits}`) * 2 ** (Number(exponent) - 4 * fraction.length);
   return sign === "-" ? -value : value;
 }
 

@@ -51,6 +51,10 @@ function byteWithin(value: ByteString, at: number, { first, count }: BitRange, f
   return filler === 0 ? byte & ~outside : byte | outside;
 }
 
+/** For a loop over each byte, and for one that also calls a function. */
+const LOOP_BYTES_PER_STEP = 64;
+const COMBINED_BYTES_PER_STEP = 32;
+
 function countBits(value: ByteString, range: BitRange): number {
   if (range.count === 0) return 0;
   const first = Math.floor(range.first / 8);
@@ -116,7 +120,7 @@ export const bitCommands: CommandFamily = {
         checkRange(range);
         const value = keys.readString(key!);
         if (value === undefined) return integer(0);
-        meter.chargeScan(value.length);
+        meter.chargeScan(value.length, LOOP_BYTES_PER_STEP);
         if (start < 0 && end < 0 && start > end) return integer(0);
         return integer(countBits(value, bitRange(range, value.length)));
       },
@@ -140,7 +144,10 @@ export const bitCommands: CommandFamily = {
         if (combine === undefined && name !== "not") throw syntaxError();
         if (name === "not" && sources.length !== 1) throw errors.bitopNotSources();
         const values = sources.map((source) => keys.readString(source) ?? "");
-        meter.chargeScan(values.reduce((bytes, { length }) => bytes + length, 0));
+        meter.chargeScan(
+          values.reduce((bytes, { length }) => bytes + length, 0),
+          COMBINED_BYTES_PER_STEP,
+        );
         const result =
           combine === undefined
             ? byteString(bytesOf(values[0]!).map((byte) => ~byte))
@@ -170,7 +177,7 @@ export const bitCommands: CommandFamily = {
         checkRange(range);
         const value = keys.readString(key!);
         if (value === undefined) return integer(bit === 1 ? -1 : 0);
-        meter.chargeScan(value.length);
+        meter.chargeScan(value.length, LOOP_BYTES_PER_STEP);
         const within = bitRange(range, value.length);
         const found = findBit(value, within, bit);
         const isOpen = bit === 0 && range.length < 2 && within.count > 0;

@@ -69,7 +69,7 @@ function parseDecimal([, sign, whole = "", fraction = "", power = "0"]: RegExpEx
   const scale = Number(power) - fraction.length;
   // With such exponents, the number is out of range for every possible mantissa.
   if (scale > 10_000) return undefined;
-  if (scale < -20_000) return undefined;
+  if (scale < -11_000) return undefined;
   const value = scale >= 0 ? round(mantissa * 10n ** BigInt(scale), 0, 1n) : round(mantissa, 0, 10n ** BigInt(-scale));
   return inRange(value);
 }

@@ -13,7 +13,6 @@ import {
   FIRST_KEY,
   integer,
   OK,
-  SHA1_BYTES_PER_STEP,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 
@@ -33,6 +32,8 @@ const SHORT_GAP_MAX = 64;
 /** Reading or writing all registers takes about as long as so many steps. */
 const SKETCH_STEPS = 700;
 const ELEMENT_STEPS = 7;
+/** The hash computes with large integers. */
+const HASHED_BYTES_PER_STEP = 2;
 
 interface Sketch {
   readonly registers: Uint8Array;
@@ -230,7 +231,7 @@ export const hyperLogLogCommands: CommandFamily = {
         meter.step(SKETCH_STEPS + ELEMENT_STEPS * elements.length);
         meter.chargeScan(
           elements.reduce((bytes, { length }) => bytes + length, 0),
-          SHA1_BYTES_PER_STEP,
+          HASHED_BYTES_PER_STEP,
         );
         const entry = keys.readAs(key!, "string");
         const sketch = entry === undefined ? emptySketch() : unpackSketch(entry.body);

@@ -28,6 +28,8 @@ interface CommonSubsequence {
   readonly matches: readonly Match[];
 }
 
+const CELLS_PER_STEP = 32;
+
 function commonSubsequence(left: ByteString, right: ByteString): CommonSubsequence {
   const width = right.length + 1;
   // The length of the longest common subsequence of the first `row` and `column` bytes.
@@ -121,7 +123,7 @@ export const lcsCommand: CommandDefinition = {
     const right = stringOf(context, second!);
     const { form, shortest, withLength } = lcsOptions(args);
     if (4 * (left.length + 1) * (right.length + 1) > context.config.valueBytesMax) throw errors.lcsMemory();
-    context.meter.chargeScan((left.length + 1) * (right.length + 1));
+    context.meter.chargeScan((left.length + 1) * (right.length + 1), CELLS_PER_STEP);
     const { length, matches } = commonSubsequence(left, right);
     if (form === "length") return integer(length);
     if (form === "text") {

@@ -75,8 +75,8 @@ function lookUpOf(context: CommandContext, pattern: ByteString): LookUp {
   const field = arrow >= 0 && arrow + 2 < pattern.length ? memberKey(pattern.slice(arrow + 2)) : undefined;
   const [before, after] = [pattern.slice(0, star), pattern.slice(star + 1, field === undefined ? undefined : arrow)];
   return (element) => {
+    if (before.length + element.length + after.length > config.keyBytesMax) return undefined;
     const key = before + element + after;
-    if (key.length > config.keyBytesMax) return undefined;
     meter.chargeScan(key.length);
     const entry = keys.read(key);
     if (entry?.type !== (field === undefined ? "string" : "hash")) return undefined;

@@ -105,7 +105,9 @@ function shifted(id: StreamId, carry: number, by: 1 | -1, filler: ByteString): S
 function parseHalf(text: ByteString): ByteString | undefined {
   if (!/^\+?[0-9]+$/.test(text)) return undefined;
   if (text.length <= 14) return packHalf(Number(text));
-  const value = BigInt(text.replace("+", ""));
+  const digits = text.replace(/^\+?0*/, "");
+  if (digits.length > 20) return undefined;
+  const value = BigInt(digits);
   return value > U64_MAX ? undefined : packHalf(value);
 }
 
