@@ -164,6 +164,14 @@ export function charge(ticks: number, bytes: number): void {
   } else refill(ticksLeft, bytesLeft);
 }
 
+/**
+ * Counts a small amount of work that the build cannot see, such as that of the kernel or of a library. The amount must not depend on a
+ * cache. It never throws: the next tick tests the limit.
+ */
+export function spend(ticks: number): void {
+  if (running !== undefined && counters.ticks >= -SLICE_TICKS) counters.ticks -= ticks;
+}
+
 /** Counts objects that the build cannot see, such as those of generated code. */
 export function allocate(bytes: number): void {
   charge(0, bytes);

@@ -1,6 +1,8 @@
 // Signed transactions of the types 0, 1, 2 and 4. Each transaction has exactly one accepted encoding.
+
 import { type NestedUint8Array, RLP } from "@ethereumjs/rlp";
 import { concatBytes } from "@noble/hashes/utils.js";
+import { allocate, spend } from "@quorate/counters";
 import { type Address, fromHex, NO_BYTES, toBigInt, toHex } from "./bytes.ts";
 import { hashRlp } from "./rlp.ts";
 import { type RecoverKey, recoverSigner, type Signature, unlessRefused } from "./signature.ts";
@@ -48,6 +50,8 @@ type Item = Uint8Array | NestedUint8Array | undefined;
 const FIELD_COUNTS: Readonly<Record<number, number>> = { 0: 6, 1: 8, 2: 9, 4: 10 };
 /** The transaction, its access list, an entry, and its slots. */
 const DEPTH_MAX = 4;
+const ITEM_TICKS = 128;
+const ITEM_BYTES = 256;
 const AUTHORIZATION_PREFIX = 5;
 
 export function decodeTransaction(raw: Uint8Array): SignedTransaction | DecodeFailure {
@@ -76,12 +80,14 @@ export function typed(type: number, body: Uint8Array): Uint8Array {
   return concatBytes(type === 0 ? NO_BYTES : Uint8Array.of(type), body);
 }
 
-/** The decoder is recursive, and copies the input at each level. */
+/** The decoder is recursive, and copies the input at each level. It also makes a typed array for each item, which this function counts. */
 function isShallow(bytes: Uint8Array): boolean {
   const ends: number[] = [];
   for (let at = 0; at < bytes.length; ) {
     while (at >= (ends.at(-1) ?? Number.POSITIVE_INFINITY)) ends.pop();
     const first = bytes[at++]!;
+    spend(ITEM_TICKS);
+    allocate(ITEM_BYTES);
     if (first < 0x80) continue;
     let length = first & 0x3f;
     if (length > 55) {

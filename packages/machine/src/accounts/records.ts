@@ -1,4 +1,5 @@
 import type { Millis } from "@quorate/core";
+import { spend } from "@quorate/counters";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Range } from "../base/byte-tree.ts";
@@ -36,6 +37,7 @@ export interface RecordParts {
 const [PLAIN, OWNED] = ["u", "o"];
 /** Counted for each record besides its key and value. */
 const RECORD_BYTES = 64;
+const USAGE_TICKS = 32;
 /** The release of a user keeps such a key in the id of its deadline. */
 const OWNED_KEY_BYTES_MAX = 1400;
 /** The list of deadlines has 48 bits for a time. */
@@ -117,6 +119,9 @@ export class Records implements StoreReader {
     const bytesMax = config.recordBytesPerUserMax;
     if (owner > NO_USER && growth > 0 && budget.isInCommand && usage.ofKind(name, payer).bytes >= bytesMax)
       throw accessErrors.userRecordBytes(bytesMax, name);
+    // The digest needs the hash of the replaced record. The write pays for as many bytes as it has.
+    if (before !== undefined && before.length > SMALL_RECORD_BYTES)
+      budget.chargeScan(Math.max(0, before.length - record.length));
     batch.put(storeKey, record);
     if (before !== undefined && !isReplaced) countRecord(usage, storeKey, before, -1);
     usage.add(name, payer, isReplaced ? 0 : 1, growth);
@@ -139,6 +144,7 @@ export class Records implements StoreReader {
 
   /** Returns the number and the size of the records of one owner. */
   usageOf(owner: OwnerId): RecordUsage {
+    spend(USAGE_TICKS);
     return this.#parts.usage.ofKind(this.#kind.name, { owner, tenant: this.#tenant });
   }
 

@@ -1,5 +1,6 @@
 // Selects the database that `Keyspace` and the records of tenants use.
 
+import { spend } from "@quorate/counters";
 import type { Budget } from "../accounts/budget.ts";
 import type { DerivedIndex, Meta } from "../accounts/meta.ts";
 import { BYTES_TOLERANCE, type Tenants } from "../accounts/tenants.ts";
@@ -22,6 +23,8 @@ interface DatabasesParts {
 export type LocatedDerivedIndex = DerivedIndex & { readonly database: number };
 
 const INDEXES_PER_STEP = 16;
+/** The kernel selects a database for each command of a tenant, so that costs no steps. The counters stop a module that repeats it. */
+const SELECT_TICKS = 256;
 
 /** Size of the keys and values of all databases. */
 export function dataBytes(meta: Meta): number {
@@ -60,6 +63,7 @@ export class Databases {
    */
   get spareBytes(): number {
     const meta = this.#meta;
+    spend(SELECT_TICKS);
     return Math.min(
       this.#tenants.spareBytes(meta.database),
       meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
@@ -70,6 +74,7 @@ export class Databases {
   select(database: number): void {
     const meta = this.#meta;
     if (database === meta.database) return;
+    spend(SELECT_TICKS);
     const selected = meta.databases.get(database) ?? newDatabase(database);
     const databases = meta.databases.without(database, [meta.database, databaseFields(meta)]);
     Object.assign(meta, selected, { database, databases });

@@ -1,5 +1,6 @@
 // Answers the questions of modules about permissions. `authorize.ts` has the rules.
 
+import { spend } from "@quorate/counters";
 import type { Owner } from "../access/owners.ts";
 import type { Permissions } from "../access/permissions.ts";
 import { SYSTEM } from "../access/principals.ts";
@@ -12,6 +13,8 @@ import type { KernelContext } from "./kernel-context.ts";
 
 /** The price of one question. The patterns of the user's rules cost further steps. */
 const PERMIT_STEPS = 2;
+/** To look a user up costs no steps, so that a script has the same budget with every user. The counters stop a loop of it. */
+const USER_TICKS = 64;
 
 export class ContextAccess implements Access {
   readonly #context: KernelContext;
@@ -21,18 +24,22 @@ export class ContextAccess implements Access {
   }
 
   get owner(): Owner {
+    spend(USER_TICKS);
     return this.#context.owners.of(this.#context.user);
   }
 
   get isAdministrator(): boolean {
+    spend(USER_TICKS);
     return isAdministrator(this.#context, this.#context.via);
   }
 
   get keyFilter(): ((key: ByteString) => boolean) | undefined {
+    spend(USER_TICKS);
     return keyFilterOf(this.#context);
   }
 
   get usersRevision(): number {
+    spend(USER_TICKS);
     return this.#context.users.revision;
   }
 
@@ -57,11 +64,13 @@ export class ContextAccess implements Access {
 
   permissionsOf(owner: Owner): Permissions | undefined {
     const { owners, users } = this.#context;
+    spend(USER_TICKS);
     return permissionsOf({ user: owners.userOf(owner), users });
   }
 
   exists(owner: Owner): boolean {
     const { owners, users } = this.#context;
+    spend(USER_TICKS);
     const user = owners.userOf(owner);
     return user === SYSTEM || users.idOf(user) !== undefined;
   }

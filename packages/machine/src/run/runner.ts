@@ -10,7 +10,7 @@ import {
   type Millis,
   printRejection,
 } from "@quorate/core";
-import { type Counter, uncounted } from "@quorate/counters";
+import { type Counter, spend, uncounted } from "@quorate/counters";
 import type { Guard } from "../access/guard.ts";
 import type { Owner, Owners } from "../access/owners.ts";
 import { SYSTEM } from "../access/principals.ts";
@@ -72,6 +72,9 @@ import { Scripts } from "./scripts.ts";
 import { commandsWithin } from "./table.ts";
 import type { Outcome, Task, Via } from "./task.ts";
 import type { Execute, Stage, Work } from "./work.ts";
+
+/** To check a command without running it. */
+const CHECK_TICKS = 32;
 
 /** A Byzantine author can state any timestamp. Records have 48 bits for a deadline that starts there. */
 const TIMESTAMP_MAX = 2 ** 47;
@@ -536,6 +539,7 @@ export class Runner implements Executor {
   }
 
   check(words: readonly ByteString[], authority: Authority = this.authority): void {
+    spend(CHECK_TICKS);
     const command = this.#checked(words, this.find(words[0] ?? ""), authority);
     if (!isNestable(command, authority)) throw errors.notNestable(command.name.toLowerCase());
     if (this.#isInScript) this.#checkNoAdministration(command, words);

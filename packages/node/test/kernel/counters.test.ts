@@ -176,6 +176,16 @@ it("one report of a member opens an upgrade only in crash mode", () => {
   expect(new Driver({ cluster: clusterOf(4, 1) }).cli(`LEVEL.OPEN ${LEVEL_MAX + 1}`)).toContain("only a vote");
 });
 
+it("a transaction of the ledger pays for each item that the library decodes", () => {
+  const world = new World();
+  const items = 100_000;
+  const raw = `\xfa${String.fromCharCode(items >> 16, (items >> 8) & 0xff, items & 0xff)}${"\x01".repeat(items)}`;
+  const costs: number[] = [];
+  world.machine.observer.costRaised = (_, counted) => costs.push(counted);
+  world.all("mallory", [["ETH.SEND", raw]]);
+  expect(costs[0]).toBeGreaterThan(0.9 * items);
+});
+
 describe("the counts", () => {
   it("are equal after a restart and beside queries, and raise the cost of no example", () => {
     const [steady, store] = [new World(), new MemoryStore()];
