@@ -32,6 +32,8 @@ export interface Campaign {
   readonly to: number;
   /** Its seeds are positions in a list, so they always begin at 0, and `--to` cannot go further. */
   readonly isList?: true;
+  /** Its bundle also counts the ticks of the kernel. */
+  readonly countsKernel?: true;
   /** Seeds in a slice. */
   readonly size: number;
   run(from: number, to: number): SliceResult | Promise<SliceResult>;
@@ -174,6 +176,24 @@ export const differential: Campaign = {
     const { compareSeeds } = await import("../../services/redis/test/module/differential/workload.ts");
     const seeds = Array.from({ length: to - from }, (_, at) => from + at);
     return compareSeeds(seeds, { commands: 2_000, programs: 100, attacks: 5 });
+  },
+  report: list,
+};
+
+export const work: Campaign = {
+  about: "a fuzzer looks for commands whose ticks, in the kernel or in a module, exceed their steps",
+  to: 300,
+  size: 5,
+  countsKernel: true,
+  async run(from, to) {
+    const { fuzzWork } = await import("../../packages/node/test/kernel/work-fuzzer.ts");
+    const [counts, problems] = [{} as Record<string, number>, [] as string[]];
+    for (let seed = from; seed < to; seed++) {
+      const found = fuzzWork(seed, 2_000);
+      counts[`inputs of ${found.family}`] = (counts[`inputs of ${found.family}`] ?? 0) + found.inputs;
+      problems.push(...found.problems.map((problem) => `seed ${seed}: ${problem}`));
+    }
+    return { counts, problems };
   },
   report: list,
 };

@@ -18,6 +18,7 @@ import { parseArgs } from "node:util";
 import { build } from "esbuild";
 import { bundleOptions } from "../bundle.mjs";
 import * as campaigns from "./campaigns.ts";
+import { countedKernelOptions } from "./counted-kernel.ts";
 import { type Finished, finishedOf, leftOf, planSlices, readSeed, type Slice, sumCounts } from "./slices.ts";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
@@ -58,7 +59,7 @@ async function bundle(name: string): Promise<string> {
     const [from, to] = process.argv.slice(2).map(Number);
     console.log(JSON.stringify(await ${name}.run(from, to)));`;
   const { outputFiles } = await build({
-    ...bundleOptions(),
+    ...(CAMPAIGNS[name]!.countsKernel ? countedKernelOptions() : bundleOptions()),
     stdin: { contents, resolveDir: dirname(fileURLToPath(import.meta.url)) },
     minifyWhitespace: true,
     outfile: "run.mjs",

@@ -68,9 +68,14 @@ export class World extends Driver {
   #names = 0;
 
   /** A Byzantine one has four members and no users. */
-  constructor(config: Partial<MachineConfig> = {}, store: Store = new MemoryStore(), isByzantine = false) {
+  constructor(
+    config: Partial<MachineConfig> = {},
+    store: Store = new MemoryStore(),
+    isByzantine = false,
+    modules = MODULES,
+  ) {
     const cluster = { ...(isByzantine ? clusterOf(4, 1) : clusterOf(1)), verify: () => true };
-    super({ config, store, cacheBytes: 4 * 1024 * 1024, modules: MODULES, cluster });
+    super({ config, store, cacheBytes: 4 * 1024 * 1024, modules, cluster });
     if (this.machine.index > 0 || isByzantine) return;
     this.must("", `USER.SET root HASH ${HASH} +@all`);
     for (const line of ["TENANT.SET shop", "TENANT.SET noisy", "USER.SET ann +@all TENANT shop"])

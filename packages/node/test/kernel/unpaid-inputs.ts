@@ -1,0 +1,135 @@
+// Inputs in which two large parts can multiply. If no limit counts the product, the command stops each replica for minutes, or ends it.
+import { keysOf } from "@quorate/machine";
+import { EXAMPLES, type Example, grown, userOf, type Words, withWord } from "./examples.ts";
+import type { Input } from "./work.ts";
+
+const ELEMENTS = 1000;
+/** Even at the price of a comparison, the product of both is above the ticks that their sum pays for. */
+const WORD_BYTES = 250_000;
+
+export const repeated = (count: number, ...words: Words): Words => Array.from({ length: count }, () => words).flat();
+const numbers = (count: number): Words => Array.from({ length: count }, (_, at) => String(at));
+const script = (text: string, ...args: Words): Words => ["EVAL", text, "0", ...args];
+const inLoop = (words: Words): Words => script("for i = 1, 30 do redis.pcall(unpack(ARGV)) end", ...words);
+const isText = (word: string): boolean => !/^(-?\d*|[A-Z.]+)$/.test(word);
+
+function* longWordWithManyElements({ lines }: Example): Generator<readonly Words[]> {
+  const [setup, last] = [grown(lines.slice(0, -1), ELEMENTS), lines.at(-1)!];
+  if (setup.every((words) => words.length < ELEMENTS)) return;
+  for (const [at, word] of last.entries())
+    if (at > 1 && isText(word))
+      for (const filler of ["-", "*", word]) yield [...setup, last.with(at, word.padEnd(WORD_BYTES, filler))];
+}
+
+/** The lines before the command, each time with another long value. */
+function withLongValues({ command, lines }: Example): readonly (readonly Words[])[] {
+  const [setup, keys] = [lines.slice(0, -1), keysOf(command.keys, lines.at(-1)!)];
+  const values = new Set(
+    setup.flatMap((words) => words.slice(2)).filter((word) => isText(word) && !keys.includes(word)),
+  );
+  return [...values].slice(0, 2).map((word) => withWord(setup, word, word.padEnd(WORD_BYTES, "-")));
+}
+
+function* longValueInLoop(example: Example): Generator<readonly Words[]> {
+  const last = example.lines.at(-1)!;
+  const keys = keysOf(example.command.keys, last);
+  for (const setup of withLongValues(example)) {
+    yield [...setup, inLoop(last)];
+    if (keys.length > 1) yield [...setup, inLoop(last.with(last.lastIndexOf(keys.at(-1)!), "missing"))];
+  }
+}
+
+function* longValueWithManyKeys(example: Example): Generator<readonly Words[]> {
+  const last = example.lines.at(-1)!;
+  const keys = keysOf(example.command.keys, last);
+  if (keys.length < 2) return;
+  const at = last.lastIndexOf(keys.at(-1)!);
+  // A number before the last key counts the keys.
+  const counted = last.map((word, place) => (place < at && /^\d$/.test(word) ? String(Number(word) + ELEMENTS) : word));
+  for (const setup of withLongValues(example))
+    for (const key of [last[at]!, "missing"]) yield [...setup, counted.toSpliced(at, 0, ...repeated(ELEMENTS, key))];
+}
+
+/** The free steps of a command hide a price that is a little too low. */
+function* manyElementsInLoop({ lines }: Example): Generator<readonly Words[]> {
+  const setup = grown(lines.slice(0, -1), ELEMENTS);
+  if (setup.some((words) => words.length >= ELEMENTS)) yield [...setup, inLoop(lines.at(-1)!)];
+}
+
+const LONG = "X".repeat(2_000_000);
+export const SETS = [
+  ["SADD", "many", ...numbers(10_000)],
+  ["SADD", "one", "a"],
+];
+
+const KNOWN: readonly (readonly [string, readonly Words[]])[] = [
+  [
+    "SCAN with a long type",
+    [
+      ["MSET", ...numbers(10_000)],
+      ["SCAN", "0", "COUNT", "9999", "TYPE", LONG],
+    ],
+  ],
+  ["SDIFF of many small sets", [...SETS, ["SDIFF", "many", ...repeated(10_000, "one")]]],
+  [
+    "SDIFF of many missing sets",
+    [
+      ...SETS,
+      ...["a", "b"].map((name) => ["SADD", "many", ...numbers(10_000).map((at) => name + at)]),
+      ["SDIFF", "many", ...repeated(50_000, "missing")],
+    ],
+  ],
+  ["ZDIFF of many missing sets", [...SETS, ["ZDIFF", "60001", "many", ...repeated(60_000, "missing")]]],
+  ["PFCOUNT of a long corrupt value", [["SET", "k", `HYLL\x01${LONG.repeat(4)}`], inLoop(["PFCOUNT", "k"])]],
+  [
+    "BITOP of many missing keys",
+    [
+      ["SET", "k", LONG.repeat(4)],
+      ["BITOP", "AND", "to", "k", ...repeated(30_000, "no")],
+    ],
+  ],
+  [
+    "GROUPBY of an empty list and many long ones",
+    [
+      ["FT.CREATE", "index", "SCHEMA", "text", "TEXT"],
+      ["HSET", "k", "text", ",".repeat(30_000)],
+      [
+        ..."FT.AGGREGATE index * APPLY split(@text) AS long APPLY null AS none GROUPBY 0".split(" "),
+        ..."REDUCE TOLIST 1 none AS empty REDUCE FIRST_VALUE 1 long AS long GROUPBY 30001 empty".split(" "),
+        ...repeated(30_000, "long"),
+      ],
+    ],
+  ],
+  ["BITCOUNT of a long value", [["SET", "k", LONG], inLoop(["BITCOUNT", "k"])]],
+  ["BITPOS of a long value", [["SETBIT", "k", "8000000", "1"], inLoop(["BITPOS", "k", "1"])]],
+  ["BITOP of long values", [["SET", "k", LONG], inLoop(["BITOP", "XOR", "to", "k", "k", "k"])]],
+  ["LCS of long values", [["SET", "k", LONG.slice(0, 1000)], inLoop(["LCS", "k", "k"])]],
+  ["PFCOUNT of a sparse value", [["PFADD", "k", "a"], inLoop(["PFCOUNT", "k", "k"])]],
+  ["XRANGE with a long ID", [["XRANGE", "k", "9".repeat(30_000), "+"]]],
+  ["a long hexadecimal number", [["ZADD", "k", `0x${"1".repeat(30_000)}p-119990`, "a"]]],
+  ["INCRBYFLOAT with a small exponent", [["INCRBYFLOAT", "k", "1e-19999"]]],
+  [
+    "ranges behind deleted records",
+    [
+      script(`for i = 1, 2000 do redis.call('SET', i, 1) end for i = 1, 2000 do redis.call('DEL', i) end
+        for i = 1, 2000 do redis.call('RANDOMKEY') redis.call('SCAN', 0, 'COUNT', 1) end`),
+    ],
+  ],
+  [
+    "SELECT of many databases",
+    [script("for i = 1, 3000 do redis.call('SELECT', i % 16) redis.call('SET', 'k', i) end")],
+  ],
+];
+
+const ofExamples = (linesOf: (example: Example) => Iterable<readonly Words[]>) =>
+  function* (): Generator<Input> {
+    for (const example of EXAMPLES) for (const lines of linesOf(example)) yield { user: userOf(example), lines };
+  };
+
+export const UNPAID_INPUTS: ReadonlyMap<string, () => Iterable<Input>> = new Map<string, () => Iterable<Input>>([
+  ["each example with a long word and many elements", ofExamples(longWordWithManyElements)],
+  ["each example with a long value in a loop", ofExamples(longValueInLoop)],
+  ["each example with a long value and many keys", ofExamples(longValueWithManyKeys)],
+  ["each example with many elements in a loop", ofExamples(manyElementsInLoop)],
+  ...KNOWN.map(([name, lines]) => [name, () => [{ user: "mallory", lines }]] as const),
+]);

@@ -1,0 +1,57 @@
+// Options of esbuild for a program that looks for unpaid work. In such a bundle the kernel counts its ticks too, on counters of its own
+// that decide nothing. Both the kernel and the modules also report each function and each loop that they enter.
+import { readFileSync } from "node:fs";
+import { dirname, join, relative, sep } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { BuildOptions, Plugin } from "esbuild";
+import { instrument } from "../../packages/instrument/src/index.ts";
+import { bundleOptions } from "../bundle.mjs";
+import { countedCode, isCounted } from "../counted.mjs";
+
+const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
+const PROBE = join(ROOT, "packages/node/test/kernel/probe.ts");
+const PRICES = join(ROOT, "packages/counters/src/prices.ts");
+const KERNEL = /^packages\/(machine|evm)\/src\//;
+const TICK = /\(--\$left\.ticks ?\| ?\$left\.bytes\) < 0 && \$prices\.empty\(\)/g;
+
+/** Replaces each tick. The name of a site is its file, and the code before it. */
+function withSites(name: string, code: string, tickOf: (tick: string, site: string) => string): string {
+  const sites: string[] = [];
+  const probed = code.replace(TICK, (tick, at: number) => {
+    const before = code.slice(code.lastIndexOf("\n", at) + 1, at).replace(/\$prices\.|\$left\.bytes -= \d+[;,]/g, "");
+    return tickOf(tick, `$site + ${sites.push(`${name}: ${before.trim().slice(0, 60)}`) - 1}`);
+  });
+  if (sites.length === 0 && code.includes("$prices.empty")) throw new Error(`${name} has ticks in an unknown form`);
+  return `import * as $probe from "probe:"; const $site = $probe.addSites(${JSON.stringify(sites)});${probed}`;
+}
+
+const countedKernel: Plugin = {
+  name: "counted-kernel",
+  setup(build) {
+    build.onResolve({ filter: /^probe:/ }, ({ path }) =>
+      path === "probe:" ? { path: PROBE } : { path: PRICES, suffix: "?kernel" },
+    );
+    build.onLoad({ filter: /\.ts$/ }, ({ path, suffix }) => {
+      const name = relative(ROOT, path).replaceAll(sep, "/");
+      if (suffix === "?kernel")
+        return { contents: readFileSync(path, "utf8").replaceAll('"./tally.ts"', '"probe:"'), loader: "ts" };
+      if (isCounted(path, suffix))
+        return {
+          contents: withSites(name, countedCode(path).code, (tick, site) => `($probe.enter(${site}), ${tick})`),
+        };
+      if (!KERNEL.test(name)) return undefined;
+      // The kernel keeps caches, and uses functions without a price.
+      const { code } = instrument(readFileSync(path, "utf8"), { file: path, hasByteStrings: true, onRefusals() {} });
+      // The kernel converts a part of a large buffer with `call`, whose price would count the whole buffer.
+      const own = code
+        .replace('"@quorate/counters/prices"', '"probe:prices"')
+        .replaceAll(".call($prices.moved(", ".call((");
+      return { contents: withSites(name, own, (_, site) => `$probe.tick(${site})`) };
+    });
+  },
+};
+
+export function countedKernelOptions(): BuildOptions {
+  const options = bundleOptions();
+  return { ...options, sourcemap: false, plugins: [countedKernel, ...options.plugins!] };
+}
