@@ -186,6 +186,17 @@ it("a transaction of the ledger pays for each item that the library decodes", ()
   expect(costs[0]).toBeGreaterThan(0.9 * items);
 });
 
+it("the counters stop a loop of PFCOUNT of a missing key, but do not raise the cost of one call", () => {
+  const driver = new Driver({ config: { stepsPerCommand: 20_000 } });
+  const events: string[] = [];
+  driver.machine.observer.costRaised = () => events.push("raised");
+  driver.machine.observer.counterExceeded = (counter) => events.push(counter);
+  for (const name of ["PFCOUNT", "PFMERGE"]) driver.run(name, name);
+  expect(events).toEqual([]);
+  driver.run("EVAL", "for i = 1, 1e6 do redis.call('PFCOUNT', 'none') end", "0");
+  expect(events).toEqual(["ticks"]);
+});
+
 describe("the counts", () => {
   it("are equal after a restart and beside queries, and raise the cost of no example", () => {
     const [steady, store] = [new World(), new MemoryStore()];

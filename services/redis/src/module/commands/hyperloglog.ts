@@ -31,6 +31,8 @@ const SHORT_GAP_MAX = 64;
 
 /** Reading or writing all registers takes about as long as so many steps. */
 const SKETCH_STEPS = 700;
+/** For one pass over the registers of a result, even if no key exists. */
+const RESULT_STEPS = 80;
 const ELEMENT_STEPS = 7;
 /** The hash computes with large integers. */
 const HASHED_BYTES_PER_STEP = 2;
@@ -197,6 +199,7 @@ function highCorrection(part: number): number {
 
 /** The highest values of the registers of several keys. Missing keys are empty. */
 function merged({ meter, keys }: CommandContext, names: Arguments): Sketch {
+  meter.step(RESULT_STEPS);
   const { registers } = emptySketch();
   let isDense = false;
   for (const name of new ByteSet(names)) {
