@@ -100,6 +100,8 @@ const KEY_BYTES = 64;
 const VISIT_STEPS = 3;
 /** Commands hash and compare the members that they visit. */
 const KEY_BYTES_PER_STEP = 128;
+/** Before a search, the module has hashed the key, at one tick for each byte, and copied it. */
+const SEARCHED_BYTES_PER_STEP = 112;
 const SORT_STEPS = 6;
 /** Memory of the trees of a collection, with their last search and an iterator. */
 const OPEN_COLLECTION_BYTES = 2048;
@@ -133,7 +135,7 @@ export class Keyspace {
     put: (key, value) => this.#batch.put(key, value),
     delete: (key) => this.#batch.delete(key),
     visit: (keyBytes = 0) => this.#budget.step(VISIT_STEPS + Math.floor(keyBytes / KEY_BYTES_PER_STEP)),
-    search: (keyBytes) => this.#budget.step(1 + Math.floor(keyBytes / KEY_BYTES_PER_STEP)),
+    search: (keyBytes) => this.#budget.step(1 + Math.floor(keyBytes / SEARCHED_BYTES_PER_STEP)),
     sort: () => this.#budget.step(SORT_STEPS),
     drop: (prefix, node, height) => this.#garbage.add({ kind: "subtree", prefix, node, height }),
     isLimited: () => {
