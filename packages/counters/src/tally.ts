@@ -39,6 +39,10 @@ export class Tally {
   bytes = 0;
   /** The bytes that stay in memory after a nested command has ended. */
   heldBytes = 0;
+  /** Whether code has run whose strings may take two bytes for each character. */
+  hasWideText = false;
+  /** Whether the work has left a large gap in an array. V8 keeps such an array in a hash table. */
+  hasSparseArrays = false;
   private readonly ticksMax: number;
   private readonly bytesMax: number;
   /** The ticks that `counters` has received so far. */
@@ -158,6 +162,14 @@ export function charge(ticks: number, bytes: number): void {
     counters.ticks = ticksLeft | 0;
     counters.bytes = bytesLeft | 0;
   } else refill(ticksLeft, bytesLeft);
+}
+
+/**
+ * Counts a small amount of work that the build cannot see, such as that of the kernel or of a library. The amount must not depend on a
+ * cache. It never throws: the next tick tests the limit.
+ */
+export function spend(ticks: number): void {
+  if (running !== undefined && counters.ticks >= -SLICE_TICKS) counters.ticks -= ticks;
 }
 
 /** Counts objects that the build cannot see, such as those of generated code. */

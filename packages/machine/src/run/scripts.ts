@@ -9,6 +9,7 @@ import { userNameOf } from "../access/principals.ts";
 import type { Budget } from "../accounts/budget.ts";
 import type { Meta } from "../accounts/meta.ts";
 import type { Records, RecordsName } from "../accounts/records.ts";
+import { scriptSize } from "../accounts/script-size.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Arguments, ScriptObserver, ScriptRun } from "../base/command.ts";
 import { endOf } from "../base/layout.ts";
@@ -71,7 +72,7 @@ export class Scripts {
   use(source: ByteString, idOf: (source: ByteString) => ByteString): void {
     const { rateLimits, author, budget, isByzantine, isQuery } = this.#context;
     budget.useScript(source);
-    if (isByzantine && !isQuery) rateLimits.spendOnScript(author, idOf(source), source.length);
+    if (isByzantine && !isQuery) rateLimits.spendOnScript(author, idOf(source), scriptSize(source));
   }
 
   /** Runs a script, which may select another database for itself. With `mayExceedMemory`, it may add data at `maxmemory`. */

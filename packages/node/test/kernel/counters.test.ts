@@ -1,7 +1,16 @@
 // The counters stop work that declares no price, and all replicas count the same.
 import { LEVEL_MAX } from "@quorate/core";
 import { importCounted } from "@quorate/instrument";
-import { defineModule, guardModules, MemoryStore, type Module, printReply, uncountedModules } from "@quorate/machine";
+import {
+  COMPILED_MAX,
+  defineModule,
+  guardModules,
+  MemoryStore,
+  type Module,
+  printReply,
+  SCRIPT_BYTES_MAX,
+  uncountedModules,
+} from "@quorate/machine";
 import { atEnd, scaled } from "@quorate/test-kit";
 import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
@@ -142,6 +151,21 @@ describe("a script at the limit of bytes", () => {
   });
 });
 
+it("a script counts again after so many others that a replica has forgotten it", () => {
+  const driver = new Driver();
+  const queued = (source: string): Words => ["3", "EVAL", source, "0"];
+  const others = Array.from({ length: COMPILED_MAX }, (_, at) => queued(`return ${at}`)).flat();
+  const long = queued(`--${"x".repeat(0.6 * SCRIPT_BYTES_MAX)}`);
+  const lastOf = (...commands: Words[]) => printReply(driver.run("TXN.EXEC", "0", ...commands.flat()));
+  expect(lastOf(long, long)).not.toContain("error");
+  expect(lastOf(long, others, long)).toContain(`${SCRIPT_BYTES_MAX} bytes`);
+});
+
+it("a short script counts as large if its compiled form is large", () => {
+  const source = "a=b+b+b+b ".repeat(SCRIPT_BYTES_MAX / 30);
+  expect(new Driver().run("EVAL", source, "0")).toMatchObject({ id: "ERR kernel.commandScriptBytes" });
+});
+
 it("one report of a member opens an upgrade only in crash mode", () => {
   const areOpen = [clusterOf(3), clusterOf(4, 1)].map((cluster) => {
     const driver = new Driver({ cluster });
@@ -150,6 +174,27 @@ it("one report of a member opens an upgrade only in crash mode", () => {
   });
   expect(areOpen).toEqual([true, false]);
   expect(new Driver({ cluster: clusterOf(4, 1) }).cli(`LEVEL.OPEN ${LEVEL_MAX + 1}`)).toContain("only a vote");
+});
+
+it("a transaction of the ledger pays for each item that the library decodes", () => {
+  const world = new World();
+  const items = 100_000;
+  const raw = `\xfa${String.fromCharCode(items >> 16, (items >> 8) & 0xff, items & 0xff)}${"\x01".repeat(items)}`;
+  const costs: number[] = [];
+  world.machine.observer.costRaised = (_, counted) => costs.push(counted);
+  world.all("mallory", [["ETH.SEND", raw]]);
+  expect(costs[0]).toBeGreaterThan(0.9 * items);
+});
+
+it("the counters stop a loop of PFCOUNT of a missing key, but do not raise the cost of one call", () => {
+  const driver = new Driver({ config: { stepsPerCommand: 20_000 } });
+  const events: string[] = [];
+  driver.machine.observer.costRaised = () => events.push("raised");
+  driver.machine.observer.counterExceeded = (counter) => events.push(counter);
+  for (const name of ["PFCOUNT", "PFMERGE"]) driver.run(name, name);
+  expect(events).toEqual([]);
+  driver.run("EVAL", "for i = 1, 1e6 do redis.call('PFCOUNT', 'none') end", "0");
+  expect(events).toEqual(["ticks"]);
 });
 
 describe("the counts", () => {

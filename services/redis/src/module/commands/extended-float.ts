@@ -56,7 +56,7 @@ export function formatExtended({ mantissa, exponent }: Finite): ByteString {
   const digits = (exponent >= 0 ? scaled << BigInt(exponent) : shiftToEven(scaled, -exponent))
     .toString()
     .padStart(18, "0");
-  const fraction = digits.slice(-17).replace(/0+$/, "");
+  const fraction = digits.slice(-17).replace(/0{1,17}$/, "");
   const text = digits.slice(0, -17) + (fraction === "" ? "" : `.${fraction}`);
   return negative && text !== "0" ? `-${text}` : text;
 }
@@ -69,7 +69,7 @@ function parseDecimal([, sign, whole = "", fraction = "", power = "0"]: RegExpEx
   const scale = Number(power) - fraction.length;
   // With such exponents, the number is out of range for every possible mantissa.
   if (scale > 10_000) return undefined;
-  if (scale < -20_000) return undefined;
+  if (scale < -11_000) return undefined;
   const value = scale >= 0 ? round(mantissa * 10n ** BigInt(scale), 0, 1n) : round(mantissa, 0, 10n ** BigInt(-scale));
   return inRange(value);
 }
