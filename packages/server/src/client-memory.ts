@@ -1,4 +1,8 @@
 // Bounds the memory that all clients of a server hold together.
+import { getHeapStatistics } from "node:v8";
+
+/** Memory for the requests and replies of all connections of a server. A small heap needs the rest for the state machine. */
+export const HELD_BYTES_MAX: number = Math.min(512 * 1024 * 1024, getHeapStatistics().heap_size_limit / 4);
 
 /** A client or request with buffers in memory. */
 export interface MemoryUser {

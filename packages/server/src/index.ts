@@ -16,13 +16,12 @@ export {
   validUntil,
 } from "./certificates.ts";
 export { clientCertificate, readClientCertificates } from "./client-certificates.ts";
-export { ClientMemory, type MemoryUser } from "./client-memory.ts";
+export { ClientMemory, HELD_BYTES_MAX, type MemoryUser } from "./client-memory.ts";
 export {
   Connection,
   type ConnectionLimits,
   DEFAULT_CONNECTION_LIMITS,
   DEFAULT_DEADLINE_MS,
-  HELD_BYTES_MAX,
 } from "./connection/connection.ts";
 export type { Answer, Ending, Finish, LocalOptions, Make, PendingCommand, RunOptions } from "./connection/entry.ts";
 export { ACCESS_REVOKED, indeterminateText, OUT_OF_SPACE, refusalText, spaceRefusal } from "./connection/errors.ts";

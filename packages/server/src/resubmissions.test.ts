@@ -3,6 +3,7 @@ import { scaled } from "@quorate/test-kit";
 import { Driver, encoded } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { HELD_BYTES_MAX } from "./client-memory.ts";
 import type { Outcome, Submission } from "./replica-api.ts";
 import { Resubmissions } from "./resubmissions.ts";
 
@@ -12,10 +13,11 @@ const SCRIPT = "for i = 1, tonumber(ARGV[2]) do end return redis.call('RPUSH', K
 function replicaWith(room: number) {
   const driver = new Driver({ config: { stepsPerCommit: 2000 } });
   const log: { submission: Submission; answer(outcome: Outcome): void }[] = [];
+  const clock = { now: 0 };
   const resubmissions = new Resubmissions({
     send: (submission, answer) =>
       log.length < room ? log.push({ submission, answer }) : answer({ kind: "refused", reason: "overloaded" }),
-    now: () => 0,
+    now: () => clock.now,
     pausedMs: () => 4000,
   });
   const commit = (count: number): void => {
@@ -43,12 +45,16 @@ function replicaWith(room: number) {
       slot.outcome = outcome;
     });
   };
-  return { commit, log, outcomes, resubmissions, submit };
+  return { clock, commit, log, outcomes, resubmissions, submit };
 }
 
-it("postponed commands are applied once, in the order of their origin", () => {
+function useFakeTimers(): void {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
+}
+
+it("postponed commands, and those that find the queue full, are applied once, in the order of their origin", () => {
+  useFakeTimers();
   const step = fc.oneof(
     fc.tuple(fc.nat(2), fc.boolean()),
     fc.tuple(fc.nat(2), fc.boolean()),
@@ -65,7 +71,6 @@ it("postponed commands are applied once, in the order of their origin", () => {
       for (; log.length > 0 || resubmissions.isWaiting; vi.runOnlyPendingTimers()) commit(100);
       const lengths = [0, 0, 0];
       for (const { origin, outcome } of outcomes) {
-        if (room === 3 && outcome?.kind === "refused") continue;
         expect(outcome).toMatchObject({ reply: { kind: "integer", value: ++lengths[origin]! } });
       }
     }),
@@ -98,4 +103,32 @@ it("postponed commands are refused if the outcome of RESUME is unknown", () => {
   commit(100);
   log.pop()!.answer({ kind: "indeterminate", why: "the replica fell behind" });
   expect(outcomes[1]!.outcome).toEqual({ kind: "refused", reason: "recovering" });
+});
+
+it("a full queue refuses a command after 5 s without large commands, and later ones still wait", () => {
+  useFakeTimers();
+  const { clock, commit, outcomes, submit } = replicaWith(1);
+  const kindsAt = (now: number) => {
+    clock.now = now;
+    vi.runOnlyPendingTimers();
+    return outcomes.map(({ outcome }) => outcome?.kind);
+  };
+  for (let count = 0; count < 2; count++) submit(0, false);
+  expect(kindsAt(8999)).toEqual([undefined, undefined]);
+  submit(0, false);
+  expect(kindsAt(9000)).toEqual([undefined, "refused", undefined]);
+  commit(1);
+  kindsAt(9001);
+  commit(1);
+  expect(kindsAt(9002)).toEqual(["reply", "refused", "reply"]);
+});
+
+it("the commands that wait for a full queue have a limit of memory, and a stop refuses each of them once", () => {
+  const { resubmissions } = replicaWith(0);
+  const submission = { words: [new Uint8Array(Math.ceil(HELD_BYTES_MAX / 40))], user: "", notAfter: 0 };
+  const reasons: unknown[] = [];
+  for (let count = 0; count < 12; count++)
+    resubmissions.submit(submission, (outcome) => reasons.push(outcome.kind === "refused" && outcome.reason));
+  resubmissions.refuse("stopping");
+  expect(reasons).toEqual([...Array(2).fill("overloaded"), ...Array(10).fill("stopping")]);
 });

@@ -1,11 +1,16 @@
-// Submits postponed commands again, so that clients see only a delay. The commands of one origin keep their order.
+// Holds the commands that the machine has postponed, or for which the queue of the engine has no room. Clients see only a delay.
+// The commands of one origin keep their order.
+//
+// A waiting command is unanswered, so its connection soon stops reading from the client. That is the backpressure. The replica
+// refuses a command as overloaded only if it has waited too long, or if too many commands wait.
 //
 // After the first postponed command, the machine postpones all commands of this replica until its `RESUME`. So the replica submits
 // `RESUME`, and holds new commands back. When `RESUME` has its reply, all earlier commands have theirs, and the replica submits
 // the postponed commands and the new ones. Origins that have caused a postponement come last, so that they do not delay the others
 // by one large command after the other.
 import type { Millis } from "@quorate/core";
-import { bytesOf, payloadBytes, RESUME } from "@quorate/machine";
+import { bytesOf, heldBytes, RESUME } from "@quorate/machine";
+import { HELD_BYTES_MAX } from "./client-memory.ts";
 import type { Outcome, RefusalReason, Submission } from "./replica-api.ts";
 
 type Answer = (outcome: Outcome) => void;
@@ -23,17 +28,22 @@ interface Waiting {
   readonly answer: Answer;
   /** When the command was submitted last. */
   readonly since: Millis;
+  /** From this time on, a full queue refuses the command. */
+  readonly refusedAt: Millis;
 }
 
-/** Size of the new commands that wait. Above it, the replica is overloaded. */
-const HELD_BYTES_MAX = 16 * 1024 * 1024;
+/** Size of the commands that wait. They outlast their connections, so the limits of the servers do not bound them. */
+const WAITING_BYTES_MAX = HELD_BYTES_MAX / 4;
+/** Half of the time-out of a command, so that a refusal arrives before the outcome counts as unknown. */
+const WAITING_MS_MAX = 5000;
 /** Memory of a waiting command besides its words. */
 const WAITING_BYTES = 256;
 const OVERLOADED_MS = 20;
+const OVERLOADED: Outcome = { kind: "refused", reason: "overloaded" };
 
 const RESUMPTION: Submission = { words: [bytesOf(RESUME)], user: "", notAfter: Number.MAX_SAFE_INTEGER };
 
-const bytesHeldBy = ({ words }: Submission): number => WAITING_BYTES + payloadBytes(words);
+const bytesHeldBy = ({ words }: Submission): number => WAITING_BYTES + heldBytes(words);
 
 export class Resubmissions {
   readonly #options: ResubmissionOptions;
@@ -42,6 +52,8 @@ export class Resubmissions {
   #postponed: Waiting[] = [];
   /** They follow the postponed commands. */
   #held: Waiting[] = [];
+  /** So many at the start of `#held` have left already. */
+  #sentCount = 0;
   #heldBytes = 0;
   /** By origin: the number of the last postponement that it has caused. */
   readonly #causes = new WeakMap<object, number>();
@@ -57,13 +69,21 @@ export class Resubmissions {
   }
 
   submit(submission: Submission, answer: Answer): void {
-    if (this.#state === "idle") this.#options.send(submission, answer);
-    else if (this.#heldBytes > HELD_BYTES_MAX) answer({ kind: "refused", reason: "overloaded" });
-    else this.#hold({ submission, answer, since: this.#options.now() });
+    const isIdle = this.#state === "idle";
+    if (isIdle && this.#trySend(submission, answer)) return;
+    if (this.#heldBytes > WAITING_BYTES_MAX) {
+      answer(OVERLOADED);
+      return;
+    }
+    const since = this.#options.now();
+    this.#hold({ submission, answer, since, refusedAt: since + WAITING_MS_MAX });
+    if (!isIdle) return;
+    this.#state = "sending";
+    this.#proceedLater();
   }
 
   postponed(submission: Submission, answer: Answer, since: Millis): void {
-    this.#postponed.push({ submission, answer, since });
+    this.#postponed.push({ submission, answer, since, refusedAt: Infinity });
     if (this.#state === "postponing" || this.#state === "resuming") return;
     this.#causes.set(submission.origin ?? this, ++this.#postponements);
     this.#state = "postponing";
@@ -83,9 +103,10 @@ export class Resubmissions {
   }
 
   #takeAll(): readonly Waiting[] {
-    const all = this.#postponed.concat(this.#held);
+    const all = this.#postponed.concat(this.#held.slice(this.#sentCount));
     this.#postponed = [];
     this.#held = [];
+    this.#sentCount = 0;
     this.#heldBytes = 0;
     return all;
   }
@@ -93,13 +114,19 @@ export class Resubmissions {
   #proceed(): void {
     clearTimeout(this.#timer);
     const isDone = this.#state === "postponing" ? this.#resume() : this.#sendWaiting();
-    if (!isDone) this.#timer = setTimeout(() => this.#proceed(), OVERLOADED_MS).unref();
+    if (!isDone) this.#proceedLater();
+  }
+
+  #proceedLater(): void {
+    this.#timer = setTimeout(() => this.#proceed(), OVERLOADED_MS).unref();
   }
 
   #resume(): boolean {
     this.#state = "resuming";
     const isSent = this.#trySend(RESUMPTION, (outcome) => {
       if (outcome.kind !== "reply") return this.refuse(outcome.kind === "refused" ? outcome.reason : "recovering");
+      const rank = ({ submission }: Waiting): number => this.#causes.get(submission.origin ?? this) ?? 0;
+      for (const waiting of this.#takeAll().toSorted((a, b) => rank(a) - rank(b))) this.#hold(waiting);
       this.#state = "sending";
       this.#proceed();
     });
@@ -108,14 +135,23 @@ export class Resubmissions {
   }
 
   #sendWaiting(): boolean {
-    const rank = ({ submission }: Waiting): number => this.#causes.get(submission.origin ?? this) ?? 0;
-    const all = this.#takeAll().toSorted((a, b) => rank(a) - rank(b));
-    const stoppedAt = all.findIndex((waiting) => !this.#trySend(this.#extended(waiting), waiting.answer));
-    // The answer to a refused command may have submitted new ones.
-    const added = this.#takeAll();
-    for (const waiting of (stoppedAt < 0 ? [] : all.slice(stoppedAt)).concat(added)) this.#hold(waiting);
-    if (this.#held.length === 0) this.#state = "idle";
-    return this.#held.length === 0;
+    const now = this.#options.now();
+    // The answer to a refused command may submit new ones, or stop the replica.
+    while (this.#sentCount < this.#held.length) {
+      const waiting = this.#held[this.#sentCount++]!;
+      this.#heldBytes -= bytesHeldBy(waiting.submission);
+      if (this.#trySend(this.#extended(waiting), waiting.answer)) continue;
+      if (now - this.#options.pausedMs(now - waiting.since) >= waiting.refusedAt) waiting.answer(OVERLOADED);
+      else {
+        this.#heldBytes += bytesHeldBy(waiting.submission);
+        this.#held.splice(0, this.#sentCount - 1);
+        this.#sentCount = 0;
+        return false;
+      }
+    }
+    this.#takeAll();
+    this.#state = "idle";
+    return true;
   }
 
   #extended({ since, submission }: Waiting): Submission {

@@ -6,7 +6,6 @@
 // - No handler gets a command of the machine from a client that must still sign in.
 // - A command that the user may not run does not reach the log, unless `refusals.ts` needs its signature there.
 // - No plain secret reaches the log.
-import { getHeapStatistics } from "node:v8";
 import type { CommitIndex, SignInStamp } from "@quorate/core";
 import { arityFits, byteString, CommandError, type TableEntry, unknownCommand, wrongArity } from "@quorate/machine";
 import type { Access } from "../access/access.ts";
@@ -28,9 +27,6 @@ export interface ConnectionLimits {
 }
 
 export const DEFAULT_CONNECTION_LIMITS: ConnectionLimits = { pendingMax: 1024, pendingBytesMax: 1024 * 1024 };
-
-/** Memory for the requests and replies of all connections of a server. A small heap needs the rest for the state machine. */
-export const HELD_BYTES_MAX: number = Math.min(512 * 1024 * 1024, getHeapStatistics().heap_size_limit / 4);
 
 export const DEFAULT_DEADLINE_MS = 10_000;
 
