@@ -85,3 +85,4 @@ export type { Founder, GenesisSection, RouteHost, ServerDefinition, ServerHost, 
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
 export { SiteGuard } from "./site-guard.ts";
 export { onInput } from "./socket-input.ts";
+export { isPassingRefusal, OPENING_MS, Opening, repeatRefused } from "./waiting.ts";

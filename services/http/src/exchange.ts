@@ -13,6 +13,7 @@ import {
   type MemberUrls,
   type MemoryUser,
   NO_SIGN_IN,
+  type Opening,
   type RunningReplica,
   type SignIn,
 } from "@quorate/server";
@@ -54,6 +55,8 @@ export interface ServerContext {
   /** Unread answers and queued commands. */
   readonly memory: ClientMemory;
   readonly refusals: RefusalLog;
+  /** Commands and sign-ins wait until it is over. */
+  readonly opening: Opening;
   /** The text of `/openapi.json`. */
   readonly openApi: () => string;
   readonly isClosing: () => boolean;

@@ -19,6 +19,7 @@ import {
   MemberUrls,
   type MissingRoute,
   NO_SIGN_IN,
+  Opening,
   type Route,
   readClientCertificates,
   type ServerHost,
@@ -148,6 +149,7 @@ class HttpServer implements ClientServer {
       bodies: { bytes: 0 },
       memory,
       refusals: this.#refusals,
+      opening: new Opening(),
       openApi: () => (openApi ??= JSON.stringify(openApiDocument(replica.status().version))),
       isClosing: () => this.#closing !== undefined,
     };
@@ -206,6 +208,7 @@ class HttpServer implements ClientServer {
     const bound = server.address() as AddressInfo;
     this.address = bound.family === "IPv6" ? `[${bound.address}]:${bound.port}` : `${bound.address}:${bound.port}`;
     this.#context.urls.open({ host, port: bound.port });
+    this.#context.opening.begin(this.#context.replica, this.#limits.openingMs);
     this.#pinging = setInterval(() => {
       for (const socket of this.#sockets) socket.ping();
     }, this.#limits.socketPingMs).unref();
@@ -218,6 +221,7 @@ class HttpServer implements ClientServer {
 
   /** Returns the timer that ends the remaining connections. */
   dismiss(): NodeJS.Timeout {
+    this.#context.opening.end();
     this.#context.watches.dismiss(STOPPING);
     for (const socket of this.#sockets) socket.end();
     return setTimeout(() => {
@@ -302,6 +306,10 @@ class HttpServer implements ClientServer {
         request,
       );
     exchange.route = route.path;
+    // No client can sign in before the replica knows its users. Probes and `/v1/explain` must answer at once.
+    const { opening, replica } = exchange.server;
+    const mayWait = route.isProbe !== true && route.isPublicWhileLoading !== true;
+    if (mayWait && !opening.isOver && replica.usersRevision === undefined) await opening.over;
     exchange.params = params;
     const isLoading = route.isPublicWhileLoading === true && exchange.server.replica.usersRevision === undefined;
     if (route.isPublic !== true && !isLoading) exchange.signIn = await this.#authenticate(exchange, false);
@@ -367,6 +375,7 @@ class HttpServer implements ClientServer {
     try {
       const refused = this.#siteRefusal(request);
       if (refused !== undefined) throw this.#logRefusal(refused, request);
+      await this.#context.opening.over;
       if (this.#closing !== undefined || this.#sockets.size >= this.#limits.socketsMax)
         throw this.#logRefusal(
           problem("OVERLOADED", "this replica accepts no more WebSockets; use another one"),

@@ -3,7 +3,7 @@
 // The limits for single clients multiply to more memory than a replica has. Only the limits for all clients together
 // (`…TotalMax`, `heldBytesMax`) bound it.
 import type { Socket } from "node:net";
-import { HELD_BYTES_MAX } from "@quorate/server";
+import { HELD_BYTES_MAX, OPENING_MS } from "@quorate/server";
 import { type HttpProblem, problem } from "./problem.ts";
 
 export interface HttpLimits {
@@ -52,6 +52,8 @@ export interface HttpLimits {
   readonly slowMs: number;
   /** Longest time without an event or a comment on a watch. */
   readonly heartbeatMs: number;
+  /** For so long after its start, the server lets commands wait for a quorum instead of refusing them. */
+  readonly openingMs: number;
   /** When the server closes, running requests have this long to finish. */
   readonly closeGraceMs: number;
 }
@@ -79,6 +81,7 @@ export const DEFAULT_HTTP_LIMITS: HttpLimits = {
   sendBufferBytesMax: 1024 * 1024,
   slowMs: 30_000,
   heartbeatMs: 10_000,
+  openingMs: OPENING_MS,
   closeGraceMs: 5000,
 };
 

@@ -28,18 +28,19 @@ export interface FinishedCommand {
 const EXPIRY_MARGIN_MS = 1000;
 
 /** Runs the commands in order. Resolves when all of them have finished. */
-export function runCommands(
+export async function runCommands(
   exchange: Exchange,
   commands: readonly PreparedCommand[],
 ): Promise<readonly FinishedCommand[]> {
   const { signIn, response } = exchange;
-  const { replica, access, limits, logger } = exchange.server;
+  const { replica, access, limits, logger, opening } = exchange.server;
+  if (!opening.isOver) await opening.over;
   const withinMs = commands.length === 1 ? commands[0]!.withinMs : undefined;
   const deadlineMs = Math.min(
     limits.deadlineMs,
     withinMs === undefined ? limits.deadlineMs : withinMs + EXPIRY_MARGIN_MS,
   );
-  return new Promise((resolve, reject) => {
+  return await new Promise((resolve, reject) => {
     const finished: FinishedCommand[] = [];
     let replyBytesTotal = 0;
     const onBroken = (): void => connection.close();

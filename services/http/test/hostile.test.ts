@@ -141,7 +141,7 @@ describe("authentication", () => {
     const replica = createSoloReplica();
     replica.refuse("recovering");
     const listen = { host: "127.0.0.1", port: 0 };
-    const server = await startHttpServer(testHost(replica, { listen }));
+    const server = await startHttpServer({ ...testHost(replica, { listen }), limits: { openingMs: 50 } });
     onTestFinished(() => server.close());
     const response = await send(Number(server.address.split(":")[1]), "/v1/status");
     expect([response.status, response.json.code]).toEqual([503, "LOADING"]);

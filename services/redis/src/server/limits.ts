@@ -1,5 +1,5 @@
 // Limits of the Redis server, for each client and for all clients together.
-import { type ConnectionLimits, DEFAULT_CONNECTION_LIMITS, HELD_BYTES_MAX } from "@quorate/server";
+import { type ConnectionLimits, DEFAULT_CONNECTION_LIMITS, HELD_BYTES_MAX, OPENING_MS } from "@quorate/server";
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "./request-parser.ts";
 
 export interface RedisLimits extends RequestLimits, ConnectionLimits {
@@ -37,7 +37,7 @@ export const DEFAULT_REDIS_LIMITS: RedisLimits = {
   idleMs: 0,
   stallMs: 60_000,
   deliveryMs: 10_000,
-  openingMs: 3000,
+  openingMs: OPENING_MS,
   drainMs: 1000,
   handshakeMs: 10_000,
 };

@@ -28,6 +28,7 @@ import {
   Connection,
   clientCertificate,
   type Logger,
+  type Opening,
   onInput,
   type Words,
 } from "@quorate/server";
@@ -53,8 +54,8 @@ export interface ClientHost extends ServerView {
   readonly deadlineMs: number | undefined;
   /** Monotonic time, updated every second. */
   readonly coarseNow: number;
-  /** The replica cannot serve commands yet, and its clients wait. */
-  readonly isOpening: boolean;
+  /** Clients wait until it is over. */
+  readonly opening: Opening;
   /** The client sends no more commands. May be called twice. */
   removeClient(client: RedisClient): void;
   closed(client: RedisClient): void;
@@ -323,7 +324,7 @@ export class RedisClient implements ClientView {
   }
 
   #hasCapacity(): boolean {
-    if (this.#isBlocked || this.#isEnding || this.#host.isOpening) return false;
+    if (this.#isBlocked || this.#isEnding || !this.#host.opening.isOver) return false;
     if (this.#turnCommands >= TURN_COMMANDS_MAX) return false;
     if (this.unsentBytes > this.#host.limits.unsentBytesSoft) return false;
     return this.#isPaused ? this.connection.hasRoom : !this.connection.isFull;

@@ -14,6 +14,7 @@ import {
   countRefusals,
   type Logger,
   listenAt,
+  Opening,
   printAddress,
   type RunningReplica,
   readClientCertificates,
@@ -57,7 +58,6 @@ export type RedisServerOptions = Omit<ServerHost, "settings"> & RedisSettings;
 const KEY_EVENTS = "notify-keyspace-events";
 const TOO_MANY = "-ERR max number of clients reached\r\n";
 const SWEEP_MS = 1000;
-const READY_CHECK_MS = 10;
 const BACKLOG = 511;
 const KEEP_ALIVE_MS = 300_000;
 /** Connections beyond `clientsMax`: to refuse with an error, or still in the TLS handshake. */
@@ -164,7 +164,7 @@ class RedisServer implements ClientServer, ClientControls {
   /** Returns the timer that ends the remaining connections. */
   dismiss(): NodeJS.Timeout {
     // Commands that wait for the replica to become ready run now, and are refused.
-    this.#clients.endOpening();
+    this.#clients.opening.end();
     this.#clients.pause.end();
     const present = [...this.#clients.open];
     for (const client of present) client.drain();
@@ -223,7 +223,7 @@ class Clients implements ClientHost {
   slowMicroseconds = 0;
   spikeMicroseconds = 0;
   coarseNow: number = performance.now();
-  isOpening = true;
+  readonly opening = new Opening();
   readonly countRefusal: (reason: string) => void;
   readonly #nextId: () => number;
   readonly #calls: Counter;
@@ -232,7 +232,6 @@ class Clients implements ClientHost {
   #stopServing = (): void => {};
   #onAllRemoved = (): void => {};
   #sweep: NodeJS.Timeout | undefined;
-  #readyCheck: NodeJS.Timeout | undefined;
 
   constructor(
     { replica, access, advertise, logger, deadlineMs, instruments, nextClientId }: RedisServerOptions,
@@ -307,11 +306,8 @@ class Clients implements ClientHost {
     });
     this.parameters = this.#createParameters();
     this.#sweep = setInterval(() => this.#checkClients(), SWEEP_MS).unref();
-    const until = performance.now() + this.limits.openingMs;
-    this.#readyCheck = setInterval(() => {
-      if (performance.now() >= until || this.replica.ready().ready) this.endOpening();
-    }, READY_CHECK_MS).unref();
-    if (this.replica.ready().ready) this.endOpening();
+    this.opening.begin(this.replica, this.limits.openingMs);
+    void this.opening.over.then(() => this.#resumeAll());
   }
 
   #createParameters(): Parameters {
@@ -335,14 +331,6 @@ class Clients implements ClientHost {
     this.spikeMicroseconds = 1000 * parameters.number("latency-monitor-threshold") || Number.POSITIVE_INFINITY;
     this.tracking.limit(parameters.number("tracking-table-max-keys"));
     if (parameters.isSet(KEY_EVENTS)) this.subscriptions.chooseKeyEvents(parameters.get(KEY_EVENTS));
-  }
-
-  /** Runs the commands of the clients that waited for the replica. */
-  endOpening(): void {
-    if (!this.isOpening) return;
-    this.isOpening = false;
-    clearInterval(this.#readyCheck);
-    this.#resumeAll();
   }
 
   #resumeAll(): void {
