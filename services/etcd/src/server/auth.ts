@@ -26,7 +26,7 @@ interface Password {
 
 export async function authenticate(server: ServerParts, call: Call): Promise<object> {
   const { name = "", password = "" } = (await call.next<Password>()) ?? {};
-  const token = await server.callers.signIn(call.client, name, password);
+  const token = await server.callers.signIn(call, name, password);
   return { header: server.header(revisionOf(server, server.access.permissionsOf(name)?.user.tenant ?? 0)), token };
 }
 
@@ -82,8 +82,8 @@ export const AUTH: Readonly<Record<string, Handler>> = {
       throw new Status("PRECONDITION", "this cluster was not closed by AuthEnable; open it with USER.RULES default");
     return void (await context.caller.run(["USER.RULES", DEFAULT_USER, "on"]));
   }),
-  AuthStatus: method(async (_, { server }) => {
-    const authRevision = 1 + numberIn(await server.callers.read(["USER.REVISION"]));
+  AuthStatus: method(async (_, { call, server }) => {
+    const authRevision = 1 + numberIn(await server.callers.read(call, ["USER.REVISION"]));
     return { enabled: server.access.anonymous === undefined, authRevision };
   }),
 

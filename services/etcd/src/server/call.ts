@@ -1,4 +1,5 @@
 // One call of a method, over gRPC or the gateway. It gives the handler the requests one by one, and counts its memory for its client.
+import type { IncomingHttpHeaders } from "node:http";
 import type { Readable, Writable } from "node:stream";
 import { REQUEST_BYTES_MAX } from "../module/words.ts";
 import type { Splitter } from "../wire/frames.ts";
@@ -38,9 +39,20 @@ const WAITING_MAX = 16;
 /** Above so many unsent bytes, a stream prepares no further response. */
 const CONGESTED_BYTES = 64 * 1024;
 
+const MS_BY_UNIT: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 };
+
+function timeoutOf({ "grpc-timeout": text }: IncomingHttpHeaders): number {
+  const [, count, unit] = /^(\d{1,8})([HMSmun])$/.exec(String(text)) ?? [];
+  return unit === undefined ? Infinity : Number(count) * MS_BY_UNIT[unit]!;
+}
+
 export class Call {
   readonly method: Method;
   readonly client: Client;
+  /** Without a quorum, the client wants an error instead of a delay. */
+  readonly needsLeader: boolean;
+  /** The monotonic time at which the client stops waiting. */
+  readonly dueAt: number;
   /** The call has its status, or the client is gone. */
   isOver = false;
   readonly #protocol: Protocol;
@@ -58,9 +70,11 @@ export class Call {
   /** The memory counts until the handler has ended, and the output has closed. */
   #holders = 2;
 
-  constructor(method: Method, client: Client, protocol: Protocol) {
+  constructor(method: Method, client: Client, protocol: Protocol, headers: IncomingHttpHeaders) {
     this.method = method;
     this.client = client;
+    this.needsLeader = (headers["hasleader"] ?? headers["grpc-metadata-hasleader"]) === "true";
+    this.dueAt = performance.now() + timeoutOf(headers);
     this.#protocol = protocol;
     const { input, output, splitter } = protocol;
     input.on("data", (chunk: Buffer) => this.#receive(chunk.length, () => splitter.push(chunk)));

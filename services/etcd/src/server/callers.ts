@@ -1,29 +1,34 @@
 // Finds the user of a call, and runs commands for it.
+//
+// etcd's clients never repeat a write, and some errors close all their watches. So a refused command waits here, as it would in etcd.
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Millis } from "@quorate/core";
-import { CommandError, type Reply } from "@quorate/machine";
+import { CommandError, OK, type Reply } from "@quorate/machine";
 import {
   type Access,
   auditTo,
   Connection,
   clientCertificate,
+  isPassingRefusal,
   type Logger,
   NO_SIGN_IN,
   type RunningReplica,
+  refusalText,
+  repeatRefused,
   type SignIn,
 } from "@quorate/server";
 import { markOf, TOKEN_MS } from "../module/tokens.ts";
 import { itemsIn, numberIn, textIn } from "../replies.ts";
 import { bufferOf, bytesOfText } from "../wire/messages.ts";
 import { etcdError, statusOf } from "../wire/status.ts";
-import type { Client } from "./clients.ts";
+import type { Call } from "./call.ts";
 
 /** A text is a `ByteString`. */
 export type Word = string | number | Uint8Array;
 
-/** `stale` reads the own state of the replica. */
-export type Consistency = "linearizable" | "stale";
+/** `stale` reads the own state of the replica. `newest` does so only if a linearizable read is refused. */
+export type Consistency = "linearizable" | "stale" | "newest";
 
 export interface Caller {
   /** Empty in a cluster without users. */
@@ -43,6 +48,9 @@ interface Token {
   isExtending: boolean;
 }
 
+/** The time-out of a request in etcd, with its default settings. */
+const WAIT_MS = 7000;
+const USERS_UNKNOWN: Reply = { kind: "error", text: "LOADING this replica does not know its users yet" };
 const IDLE_CONNECTIONS_MAX = 256;
 const TOKENS_MAX = 4096;
 const [STALE, LINEARIZABLE] = [{ stale: true }, { stale: false }];
@@ -51,71 +59,79 @@ const bytesOfWord = (word: Word): Uint8Array => (typeof word === "object" ? buff
 const hashOf = (token: string): string => createHash("sha256").update(token).digest("hex");
 
 export class Callers {
+  /** The commands that were refused, and wait for their next attempt. */
+  waitingCount = 0;
   readonly #replica: RunningReplica;
   readonly #access: Access;
   readonly #logger: Logger;
+  readonly #lacksQuorum: () => boolean;
   /** The calls of a client do not wait for each other, so each command has a connection to itself. */
   readonly #idle: Connection[] = [];
   /** By the token. An entry is valid while the users do not change. */
   readonly #tokens = new Map<string, Token>();
 
-  constructor(replica: RunningReplica, access: Access, logger: Logger) {
+  constructor(replica: RunningReplica, access: Access, logger: Logger, lacksQuorum: () => boolean) {
     this.#replica = replica;
     this.#access = access;
     this.#logger = logger;
+    this.#lacksQuorum = lacksQuorum;
   }
 
   /** The user of the token, of the certificate, or of clients that need not sign in. Throws or rejects with a `Status`. */
-  identify(client: Client, headers: IncomingHttpHeaders): Caller | Promise<Caller> {
-    const access = this.#access;
-    if (access.open) return this.#callerOf(undefined);
-    if (this.#replica.usersRevision === undefined) throw etcdError("noQuorum");
+  identify(call: Call, headers: IncomingHttpHeaders): Caller | Promise<Caller> {
+    const [access, { client }] = [this.#access, call];
+    if (access.open) return this.#callerOf(call, undefined);
+    const users = (): Reply => (this.#replica.usersRevision === undefined ? USERS_UNKNOWN : OK);
+    if (users() !== OK) return this.#patiently(call, users).then(() => this.identify(call, headers));
     const token = String(headers["token"] || headers.authorization || "").replace(/^Bearer /, "");
     // An invalid token does not count as none: the user of a tenant would then write to the keys of the cluster.
-    if (token !== "") return this.#userOf(token).then((user) => this.#callerOf((client.user = user)));
+    if (token !== "") return this.#userOf(call, token).then((user) => this.#callerOf(call, (client.user = user)));
     const certificate = clientCertificate(client.socket);
     if (certificate?.kind === "valid" && access.acceptsCertificate(certificate.user))
-      return this.#callerOf((client.user = certificate.user));
-    if (access.anonymous !== undefined) return this.#callerOf(undefined);
+      return this.#callerOf(call, (client.user = certificate.user));
+    if (access.anonymous !== undefined) return this.#callerOf(call, undefined);
     throw etcdError(certificate?.kind === "valid" ? "denied" : "userEmpty");
   }
 
   /** Returns a token. */
-  async signIn(client: Client, user: string, password: string): Promise<string> {
+  async signIn(call: Call, user: string, password: string): Promise<string> {
     // Another replica may have acknowledged the user or its password a moment ago.
-    await this.read(["USER.REVISION"]);
+    await this.read(call, ["USER.REVISION"]);
     if (this.#access.open) throw etcdError("authDisabled");
     const name = await this.#access.signIn(user, password).catch((error: unknown) => {
       throw error instanceof CommandError ? statusOf(error.reply) : error;
     });
     const checked = name === undefined ? undefined : this.#access.permissionsOf(name)?.user;
     if (checked === undefined) {
-      auditTo(this.#logger, { server: "etcd", remote: client.address })("a sign-in failed", {
+      auditTo(this.#logger, { server: "etcd", remote: call.client.address })("a sign-in failed", {
         user: user.slice(0, 64),
       });
       throw etcdError("wrongPassword");
     }
     const token = randomBytes(24).toString("base64url");
-    await this.#run(this.#access.signedIn(checked.name, false), ["ETCD.SIGNIN", hashOf(token), markOf(checked)]);
+    await this.#callerOf(call, checked.name).run(["ETCD.SIGNIN", hashOf(token), markOf(checked)]);
     return token;
   }
 
   /** A linearizable read with all permissions. */
-  read(words: readonly Word[]): Promise<Reply> {
-    return new Promise((resolve, reject) =>
-      this.#replica.read(words.map(bytesOfWord), (outcome) => {
-        if (outcome.kind !== "reply") reject(etcdError("noQuorum"));
-        else if (outcome.reply.kind === "error") reject(statusOf(outcome.reply.text));
-        else resolve(outcome.reply);
-      }),
-    );
+  read(call: Call, words: readonly Word[]): Promise<Reply> {
+    const replica = this.#replica;
+    const attempt = (): Promise<Reply> =>
+      new Promise((resolve) =>
+        replica.read(words.map(bytesOfWord), (outcome) => {
+          if (outcome.kind === "reply") return resolve(outcome.reply);
+          const reason = outcome.kind === "refused" ? outcome.reason : "no-quorum";
+          resolve({ kind: "error", text: refusalText(reason, replica.machineConfig) });
+        }),
+      );
+    return this.#patiently(call, attempt);
   }
 
   close(): void {
     for (const connection of this.#idle.splice(0)) connection.close();
   }
 
-  #callerOf(name: string | undefined): Caller {
+  #callerOf(call: Call, name: string | undefined): Caller {
     const user = name ?? this.#access.anonymous ?? "";
     const signIn = name === undefined ? NO_SIGN_IN : this.#access.signedIn(name, false);
     return {
@@ -123,21 +139,37 @@ export class Callers {
       signIn,
       tenant: this.#access.permissionsOf(user)?.user.tenant ?? 0,
       run: (words, consistency) =>
-        signIn.isValid ? this.#run(signIn, words, consistency) : Promise.reject(etcdError("invalidToken")),
+        this.#patiently(call, (isFirst) => {
+          if (!signIn.isValid) throw etcdError("invalidToken");
+          return this.#attempt(signIn, words, consistency === "stale" || (consistency === "newest" && !isFirst));
+        }),
     };
   }
 
-  async #run(signIn: SignIn, words: readonly Word[], consistency?: Consistency): Promise<Reply> {
+  /** Rejects with a `Status` for an error reply. `no leader` and `too many requests` mean that the command was not applied. */
+  async #patiently(call: Call, attempt: (isFirst: boolean) => Promise<Reply> | Reply): Promise<Reply> {
+    let reply = await attempt(true);
+    if (isPassingRefusal(reply)) {
+      const until = Math.min(call.dueAt, performance.now() + WAIT_MS);
+      const mayWait = (): boolean =>
+        !call.isOver && performance.now() < until && !(call.needsLeader && this.#lacksQuorum());
+      this.waitingCount++;
+      reply = await repeatRefused(reply, () => attempt(false), mayWait).finally(() => this.waitingCount--);
+    }
+    if (reply.kind !== "error") return reply;
+    throw call.needsLeader && /^(NOQUORUM|LOADING) /.test(reply.text) ? etcdError("noQuorum") : statusOf(reply.text);
+  }
+
+  async #attempt(signIn: SignIn, words: readonly Word[], isStale: boolean): Promise<Reply> {
     const connection = this.#idle.pop() ?? this.#connect();
     connection.signedIn = signIn;
     const { tenant } = connection;
     const reply = await new Promise<Reply>((resolve) =>
-      connection.run(words.map(bytesOfWord), resolve, consistency === "stale" ? STALE : LINEARIZABLE),
+      connection.run(words.map(bytesOfWord), resolve, isStale ? STALE : LINEARIZABLE),
     );
     // The connection of a tenant counts for its quota until it closes.
     if (tenant !== 0 || connection.isClosed || this.#idle.length >= IDLE_CONNECTIONS_MAX) connection.close();
     else this.#idle.push(connection);
-    if (reply.kind === "error") throw statusOf(reply.text);
     return reply;
   }
 
@@ -153,27 +185,25 @@ export class Callers {
     return connection;
   }
 
-  async #userOf(text: string): Promise<string> {
+  async #userOf(call: Call, text: string): Promise<string> {
     const replica = this.#replica;
     const known = this.#tokens.get(text);
     const isKnown =
       known !== undefined && known.usersRevision === replica.usersRevision && known.endsAt > replica.now();
-    const token = isKnown ? known : await this.#readToken(text);
+    const token = isKnown ? known : await this.#readToken(call, text);
     if (token === undefined || !this.#access.acceptsCertificate(token.user)) throw etcdError("invalidToken");
     if (token.endsAt - replica.now() < TOKEN_MS / 2 && !token.isExtending) {
       token.isExtending = true;
       const forget = (): boolean => this.#tokens.delete(text);
-      this.#run(this.#access.signedIn(token.user, false), ["ETCD.SIGNIN", hashOf(text), token.mark]).then(
-        forget,
-        forget,
-      );
+      const extension = ["ETCD.SIGNIN", hashOf(text), token.mark];
+      this.#attempt(this.#access.signedIn(token.user, false), extension, false).then(forget, forget);
     }
     return token.user;
   }
 
-  async #readToken(text: string): Promise<Token | undefined> {
+  async #readToken(call: Call, text: string): Promise<Token | undefined> {
     this.#tokens.delete(text);
-    const [user, endsAt, usersRevision, mark] = itemsIn(await this.read(["ETCD.TOKEN", hashOf(text)]));
+    const [user, endsAt, usersRevision, mark] = itemsIn(await this.read(call, ["ETCD.TOKEN", hashOf(text)]));
     if (user === undefined || numberIn(endsAt) <= this.#replica.now()) return undefined;
     if (this.#tokens.size >= TOKENS_MAX) this.#tokens.clear();
     const token = {

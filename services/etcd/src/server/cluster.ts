@@ -30,7 +30,7 @@ function checkAdministrator({ caller, server: { access, replica } }: Context): v
 
 async function memberList({ linearizable }: { readonly linearizable: boolean }, context: Context): Promise<object> {
   const { callers, memberId, replica, urls } = context.server;
-  if (linearizable) await callers.read(["USER.REVISION"]);
+  if (linearizable) await callers.read(context.call, ["USER.REVISION"]);
   const members = replica.epoch.members.map(async (member) => {
     const [peer, client] = [replica.addressOf(member), await urls.of(member)];
     return {

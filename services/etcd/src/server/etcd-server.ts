@@ -13,6 +13,7 @@ import {
   type Listen,
   type Logger,
   MemberUrls,
+  Opening,
   printAddress,
   type ServerHost,
   type ServerTls,
@@ -59,7 +60,7 @@ const BY_GATEWAY_PATH = new Map(
 const DEFAULT_LIMITS: ClientLimits = { connectionsMax: 16_384, heldBytesMax: Math.max(HELD_BYTES_MAX, 256 * 2 ** 20) };
 const WATCH_MS_PER_TURN = 4;
 const CHECK_MS = 1000;
-/** After so many checks without a quorum, streams that have asked for a leader end. Their clients then use another replica. */
+/** After so many checks without a quorum, calls that have asked for a leader end. Their clients then use another replica. */
 const CHECKS_WITHOUT_QUORUM = 3;
 const CLOSE_GRACE_MS = 2000;
 const REPORTED_WATCHES_MAX = 1000;
@@ -81,8 +82,9 @@ class EtcdServer implements ClientServer {
   readonly #logger: Logger;
   readonly #requests: Counter;
   readonly #refused: (reason: string, client: string) => void;
-  /** The calls that can last, and whether each has asked for a leader. */
-  readonly #lasting = new Map<Call, boolean>();
+  readonly #opening = new Opening();
+  /** The calls that can last. */
+  readonly #lasting = new Set<Call>();
   readonly #stops: (() => void)[] = [];
   #openCalls = 0;
   #checksWithoutQuorum = 0;
@@ -102,6 +104,7 @@ class EtcdServer implements ClientServer {
     this.#listener = new Listener({
       tls,
       clients: this.#clients,
+      opening: this.#opening,
       onGrpc: (request, stream) => this.#serveGrpc(request, stream),
       onHttp: (request, exchange) => this.#serveHttp(request, exchange),
     });
@@ -109,7 +112,7 @@ class EtcdServer implements ClientServer {
     this.#parts = {
       replica,
       access,
-      callers: new Callers(replica, access, logger),
+      callers: new Callers(replica, access, logger, () => this.#lacksQuorum),
       watches: new Watches(
         (...read) => readStale(replica, ...read),
         () => (this.#pumping ??= setImmediate(() => this.#pump())),
@@ -158,6 +161,7 @@ class EtcdServer implements ClientServer {
     );
     this.address = printAddress({ host, port });
     urls.open({ host: listen.host, port });
+    this.#opening.begin(replica, Infinity);
     const timers = [
       setInterval(() => this.#check(), CHECK_MS).unref(),
       setInterval(() => watches.reportProgress(), 1000 * progress).unref(),
@@ -166,6 +170,7 @@ class EtcdServer implements ClientServer {
       replica.onCommit(() => watches.changed()),
       () => timers.forEach(clearInterval),
       () => urls.close(),
+      () => this.#opening.end(),
     );
   }
 
@@ -176,7 +181,7 @@ class EtcdServer implements ClientServer {
   /** Returns the timer that ends the remaining connections. */
   dismiss(): NodeJS.Timeout {
     const clients = this.#clients.all;
-    for (const call of this.#lasting.keys()) call.finish(etcdError("stopped"));
+    for (const call of this.#lasting) call.finish(etcdError("stopped"));
     this.#listener.dismiss();
     return setTimeout(() => {
       for (const client of clients) client.close();
@@ -234,22 +239,21 @@ class EtcdServer implements ClientServer {
 
   async #serve({ client, headers }: Request, method: Method, protocol: Protocol): Promise<void> {
     const [server, { name }] = [this.#parts, method];
-    const call = new Call(method, client, protocol);
-    const needsLeader = (headers["hasleader"] ?? headers["grpc-metadata-hasleader"]) === "true";
+    const call = new Call(method, client, protocol, headers);
     const isLasting = method.isStream || name === "Lock" || name === "Campaign";
-    if (isLasting) this.#lasting.set(call, needsLeader);
+    if (isLasting) this.#lasting.add(call);
     let code = 0;
     this.#openCalls++;
     try {
-      if (this.#closing !== undefined) throw etcdError("stopped");
-      if (needsLeader && this.#checksWithoutQuorum >= CHECKS_WITHOUT_QUORUM && !server.replica.ready().ready)
-        throw etcdError("noQuorum");
+      // The replica runs until its servers have closed, so it can still serve a short call.
+      if (isLasting && this.#closing !== undefined) throw etcdError("stopped");
+      if (call.needsLeader && this.#lacksQuorum) throw etcdError("noQuorum");
       if (server.access.open || server.access.anonymous !== undefined) this.#clients.admit(client);
       // A client can delay its request until its token has ended, or its user has another password.
       await call.arrived();
       if (name === "Authenticate") call.finish(undefined, await authenticate(server, call));
       else {
-        const context = { server, call, caller: await server.callers.identify(client, headers) };
+        const context = { server, call, caller: await server.callers.identify(call, headers) };
         this.#clients.admit(client);
         if (isLasting) keepSignedIn(context);
         call.finish(undefined, await HANDLERS[name]!(context));
@@ -279,7 +283,7 @@ class EtcdServer implements ClientServer {
     } catch (error) {
       // A watch may have lost events. Its client knows its last revision, and continues from there.
       const { message } = this.#reportDefect(error, "Watch");
-      for (const call of this.#lasting.keys()) call.finish(new Status("UNAVAILABLE", message));
+      for (const call of this.#lasting) call.finish(new Status("UNAVAILABLE", message));
     }
     this.#pumping = hasWork ? setImmediate(() => this.#pump()) : undefined;
   }
@@ -288,15 +292,24 @@ class EtcdServer implements ClientServer {
     const { replica, watches } = this.#parts;
     watches.changed();
     this.#checksWithoutQuorum = replica.ready().ready ? 0 : this.#checksWithoutQuorum + 1;
-    if (this.#checksWithoutQuorum < CHECKS_WITHOUT_QUORUM) return;
-    for (const [call, needsLeader] of this.#lasting) if (needsLeader) call.finish(etcdError("noQuorum"));
+    if (!this.#lacksQuorum) return;
+    for (const call of this.#lasting) if (call.needsLeader) call.finish(etcdError("noQuorum"));
+  }
+
+  get #lacksQuorum(): boolean {
+    return this.#checksWithoutQuorum >= CHECKS_WITHOUT_QUORUM && !this.#parts.replica.ready().ready;
   }
 
   #addGauges(instruments: Instruments): void {
-    const { replica, watches } = this.#parts;
+    const { callers, replica, watches } = this.#parts;
     const lags = (): number[] => Array.from(watches.list(), ({ lag }) => lag);
     const gauges: readonly (readonly [name: string, help: string, read: () => number])[] = [
       ["calls", "Open calls of etcd clients.", () => this.#openCalls],
+      [
+        "waiting_calls",
+        "Calls of etcd clients that wait because the replica has refused them.",
+        () => callers.waitingCount,
+      ],
       [
         "held_bytes",
         "Memory for the calls, watches and unread responses of etcd clients.",

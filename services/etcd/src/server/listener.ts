@@ -1,4 +1,6 @@
 // Accepts HTTP/2 and HTTP/1.1 on one port, as etcd does. With TLS, the handshake can choose; otherwise the first bytes do.
+//
+// The handshake of HTTP/2 waits until the replica has been ready once. Until then, clients of gRPC use their other endpoints.
 import { createServer as createHttp1Server, type IncomingHttpHeaders } from "node:http";
 import { createServer as createHttp2Server, type Http2Session, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
@@ -6,6 +8,7 @@ import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import {
   type Listen,
   listenAt,
+  type Opening,
   readClientCertificates,
   type ServerTls,
   showCertificate,
@@ -25,6 +28,7 @@ export interface Request {
 export interface ListenerOptions {
   readonly tls: ServerTls | undefined;
   readonly clients: Clients;
+  readonly opening: Opening;
   onGrpc(request: Request, stream: ServerHttp2Stream): void;
   onHttp(request: Request, exchange: HttpExchange): void;
 }
@@ -56,6 +60,8 @@ export class Listener {
   readonly #http1 = createHttp1Server({ maxHeaderSize: HEADERS_BYTES_MAX, keepAliveTimeout: 0 });
   readonly #http2 = createHttp2Server(HTTP2_OPTIONS);
   readonly #sessions = new Set<Http2Session>();
+  /** The clients of HTTP/2 that wait for the end of the opening, with their time-outs. */
+  readonly #early = new Map<Client, NodeJS.Timeout>();
   /** The client of the socket that `#http2` is taking. */
   #entering: Client | undefined;
 
@@ -69,6 +75,12 @@ export class Listener {
     readClientCertificates(server);
     server.prependListener("connection", (socket: Socket) => clients.add(socket.on("error", ignore)));
     server.on(tls === undefined ? "connection" : "secureConnection", (socket: Socket) => this.#accept(socket));
+    void options.opening.over.then(() => {
+      for (const client of this.#early.keys()) {
+        this.#leaveEarly(client);
+        if (!client.socket.destroyed) this.#enterHttp2(client);
+      }
+    });
     this.#http2.on("session", (session) => this.#serveHttp2(session, this.#entering!));
     this.#http1.on("request", (input, output) => {
       const client = clients.of(input.socket);
@@ -124,9 +136,24 @@ export class Listener {
   }
 
   #enterHttp2(client: Client): void {
+    if (!this.#options.opening.isOver) {
+      const { socket } = client;
+      // Without a reader, the server would not notice that the client has left.
+      this.#early.set(
+        client,
+        setTimeout(() => socket.destroy(), HANDSHAKE_MS),
+      );
+      socket.once("close", () => this.#leaveEarly(client));
+      return;
+    }
     this.#entering = client;
     this.#http2.emit("connection", client.socket);
     this.#entering = undefined;
+  }
+
+  #leaveEarly(client: Client): void {
+    clearTimeout(this.#early.get(client));
+    this.#early.delete(client);
   }
 
   #serveHttp2(session: Http2Session, client: Client): void {
@@ -134,6 +161,7 @@ export class Listener {
     this.#sessions.add(session);
     session.once("close", () => this.#sessions.delete(session));
     session.on("error", ignore);
+    if (!this.#server.listening) session.close();
     session.once("remoteSettings", () => session.destroyed || session.setLocalWindowSize(CONNECTION_WINDOW_BYTES));
     session.on(
       "stream",

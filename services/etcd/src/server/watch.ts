@@ -1,10 +1,11 @@
 // The Watch service: one stream of requests and responses for any number of watches.
-import { isEmpty, rangeOf, UNBOUNDED } from "../module/key-range.ts";
+import type { Reply } from "@quorate/machine";
+import { isEmpty, type KeyRange, rangeOf, UNBOUNDED } from "../module/key-range.ts";
 import { shortBound } from "../module/words.ts";
 import { itemsIn, numberIn } from "../replies.ts";
 import { openingWords, type Sink, type WatchEvent, type WatchStream } from "../watch/watches.ts";
 import { numberOf, textOfBytes, type WatchCreateMessage, type WatchMessage } from "../wire/messages.ts";
-import { CODES, etcdError, type Status, statusOf } from "../wire/status.ts";
+import { CODES, Status, statusOf } from "../wire/status.ts";
 import type { Client } from "./clients.ts";
 import { type Context, messageOf } from "./handler.ts";
 
@@ -14,6 +15,7 @@ const [NOPUT, NODELETE] = [0, 1];
 const DELETE = 1;
 /** Memory of a watch besides its keys. */
 const WATCH_BYTES = 1024;
+const REPEAT_MS = 250;
 
 /** Go's clients compare the reason with the text of an error of gRPC. */
 const REASONS: ReadonlyMap<number, string> = new Map([
@@ -106,16 +108,13 @@ export class ClientStream implements Sink<Uint8Array> {
   }
 
   async #create(request: WatchCreateMessage): Promise<void> {
-    const { call, caller } = this.#context;
+    const { call } = this.#context;
     const key = shortBound(textOfBytes(request.key)) || UNBOUNDED;
     const [range, start] = [rangeOf(key, shortBound(textOfBytes(request.rangeEnd))), numberOf(request.startRevision)];
     const refuse = (revision: number, cancelReason: string): void =>
       this.#respond(revision, { watchId: NO_WATCH, created: true, canceled: true, cancelReason });
-    const opening = await caller.run(openingWords(range)).catch((error: Status) => {
-      if (error.code !== CODES.DENIED) throw error;
-      refuse(this.#revision, reasonOf(etcdError("denied")));
-    });
-    if (opening === undefined) return;
+    const opening = await this.#readOpening(range, start);
+    if (opening instanceof Status) return refuse(this.#revision, reasonOf(opening));
     const [revision, wanted] = [numberIn(itemsIn(opening)[0]), request.watchId.toString()];
     if (start < 0) return refuse(revision, "etcdserver: mvcc: required revision has been compacted");
     if (isEmpty(range)) return refuse(revision, "mvcc: watcher range is empty");
@@ -129,6 +128,20 @@ export class ClientStream implements Sink<Uint8Array> {
     const { filters, prevKv: wantsPrevious, progressNotify: wantsProgress } = request;
     const omitted = { omitsPuts: filters.includes(NOPUT), omitsDeletions: filters.includes(NODELETE) };
     this.#stream.add(id, { range, start, wantsPrevious, wantsProgress, ...omitted }, opening);
+  }
+
+  /** An error must not end the stream, because Go's client would then close its other watches for good. */
+  async #readOpening(range: KeyRange, start: number): Promise<Reply | Status> {
+    const { call, caller } = this.#context;
+    for (;;) {
+      try {
+        return await caller.run(openingWords(range), start === 0 ? "newest" : "stale");
+      } catch (error) {
+        if (!(error instanceof Status)) throw error;
+        if (error.code !== CODES.UNAVAILABLE && error.code !== CODES.EXHAUSTED) return error;
+        await call.unlessOver(new Promise((resolve) => setTimeout(resolve, REPEAT_MS)));
+      }
+    }
   }
 
   #newId(): string {

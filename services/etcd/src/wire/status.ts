@@ -38,7 +38,7 @@ const ERRORS = {
   rootRoleMissing: ["PRECONDITION", "root user does not have root role"],
   permissionMissing: ["INVALID", "permission not given"],
   noQuorum: ["UNAVAILABLE", "no leader"],
-  indeterminate: ["UNAVAILABLE", "request timed out"],
+  timedOut: ["UNAVAILABLE", "request timed out"],
   stopped: ["UNAVAILABLE", "server stopped"],
   overloaded: ["EXHAUSTED", "too many requests"],
   noSpace: ["EXHAUSTED", "mvcc: database space exceeded"],
@@ -54,9 +54,9 @@ export function etcdError(name: keyof typeof ERRORS): Status {
 const OF_KERNEL: Readonly<Record<string, keyof typeof ERRORS>> = {
   NOPERM: "denied",
   NOAUTH: "invalidToken",
-  NOQUORUM: "noQuorum",
-  LOADING: "noQuorum",
-  INDETERMINATE: "indeterminate",
+  NOQUORUM: "timedOut",
+  LOADING: "timedOut",
+  INDETERMINATE: "timedOut",
   OVERLOADED: "overloaded",
   OOM: "noSpace",
 };

@@ -65,6 +65,7 @@ it("a refusal and an unknown outcome have different errors, and a full disk stil
   expect((await client.call("Txn", { success: [{ request_delete_range: { key: "a" } }] })).succeeded).toBe(true);
   replica.press("none");
   replica.refuse("no-quorum");
+  Object.assign(client.raw.headers, { hasleader: "true", "grpc-timeout": "30m" });
   expect(await put()).toBe("etcdserver: no leader");
 });
 

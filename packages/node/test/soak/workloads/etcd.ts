@@ -36,6 +36,8 @@ const ETCD: Interface = {
   async open({ etcdUrl, name }) {
     const user = { name: PROGRAMS.name, password: PROGRAMS.token };
     const client = await TestClient.connect(etcdUrl, { user }).catch(translate);
+    // Otherwise a refusal has the same error as an unknown outcome.
+    client.raw.headers["hasleader"] = "true";
     return { place: name, send: (request) => send(client, request).catch(translate), close: () => client.raw.close() };
   },
 };
