@@ -151,6 +151,8 @@ export class RedisClient implements ClientView {
   #isEnding = false;
   /** The client has closed its side, but may still read. */
   #isHalfClosed = false;
+  /** `awaited`: the server closes, and reads the first request before it does. */
+  #firstInput: "missing" | "awaited" | "received" = "missing";
   #isFinished = false;
   #isMute = false;
   readonly #replyMode = new ReplyMode();
@@ -257,8 +259,12 @@ export class RedisClient implements ClientView {
     else if (idleMs > 0 && this.connection.pendingCount === 0 && now - this.activeAt > idleMs) this.#disconnect("idle");
   }
 
-  /** Reads no more requests, and closes the connection when all received ones are answered. */
+  /** Reads no more requests, and closes the connection when all received ones are answered. A new connection may send its first one. */
   drain(): void {
+    if (this.#firstInput !== "received") {
+      this.#firstInput = "awaited";
+      return;
+    }
     this.#isHalfClosed = true;
     this.#socket.pause();
     this.#scheduleFlush();
@@ -270,6 +276,9 @@ export class RedisClient implements ClientView {
     this.#host.statistics.inputBytes += bytes.length;
     this.#parser.push(bytes);
     this.#process();
+    const isAwaited = this.#firstInput === "awaited";
+    this.#firstInput = "received";
+    if (isAwaited) this.drain();
     this.#accountMemory();
   }
 

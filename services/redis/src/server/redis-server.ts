@@ -3,6 +3,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { Duplex } from "node:stream";
+import { setImmediate } from "node:timers/promises";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import type { ClientsReport } from "@quorate/client/api";
 import {
@@ -112,10 +113,12 @@ class RedisServer implements ClientServer, ClientControls {
   readonly #limits: RedisLimits;
   /** All connections, also those in their TLS handshake. */
   readonly #sockets = new Set<Socket>();
+  #acceptedCount = 0;
   #closed: Promise<void> | undefined;
 
   constructor(address: string, server: Server, tls: TlsOptions, clients: Clients, limits: RedisLimits) {
     server.on("connection", (socket) => {
+      this.#acceptedCount++;
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
     });
@@ -173,7 +176,19 @@ class RedisServer implements ClientServer, ClientControls {
     }, this.#limits.drainMs).unref();
   }
 
+  /** The kernel resets the connections that the server has not accepted. Node.js may accept only one in each turn of the event loop. */
+  async #acceptBacklog(): Promise<void> {
+    const last = this.#acceptedCount + BACKLOG;
+    for (let before = -1; before < this.#acceptedCount && this.#acceptedCount < last; ) {
+      before = this.#acceptedCount;
+      // The first one may resolve in the present turn.
+      await setImmediate();
+      await setImmediate();
+    }
+  }
+
   async #close(): Promise<void> {
+    await this.#acceptBacklog();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     const late = this.dismiss();
     // `dismiss` does not reach a connection that is still in its handshake.

@@ -574,6 +574,26 @@ describe("Redis server", () => {
     await expect(RespClient.connect(port)).rejects.toThrow(/ECONNREFUSED/);
   });
 
+  it("answers the first request of a new connection when it closes, even if that request arrives later", async () => {
+    const { server, connect } = await openTestServer({ limits: { drainMs: 60_000 } });
+    const client = await connect();
+    await waitUntil(() => server.connections === 1);
+    const closed = server.close();
+    for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
+    expect(await client.run("SET", "a", "1")).toBe("OK");
+    await client.end();
+    await closed;
+  });
+
+  it("answers the connections that wait in the backlog when it closes", async () => {
+    const { server, connect } = await openTestServer({ limits: { drainMs: 60_000 } });
+    const clients = await Promise.all(Array.from({ length: 44 }, () => connect()));
+    const replies = Promise.all(clients.map((client) => client.run("SET", "a", "1")));
+    const closed = server.close();
+    expect(await replies).toEqual(Array(44).fill("OK"));
+    await closed;
+  });
+
   it("closes connections with running commands after drainMs", async () => {
     const { replica, server, connect } = await openTestServer({ limits: { drainMs: 50 } });
     replica.hold();
