@@ -56,7 +56,7 @@ export class Gateway implements Protocol {
 
   decode(bytes: Buffer): readonly [unknown, number] {
     const { request } = this.#method;
-    const message = protojson.fromJson(request, JSON.parse(bytes.toString()), { ignoreUnknownFields: true });
+    const message = protojson.fromJson(request, parseExactly(bytes.toString()), { ignoreUnknownFields: true });
     // The handlers then get the same types as from gRPC.
     const encoded = request.encode(message).finish();
     return [decodeRequest(request, encoded), encoded.length];
@@ -90,6 +90,15 @@ export class Gateway implements Protocol {
     if (this.#hasBegun) this.output.end(`${JSON.stringify(body)}\n`);
     else sendJson(this.#exchange, HTTP_STATUSES.get(code) ?? 500, body);
   }
+}
+
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/gs;
+const LONG_INTEGER = /^-?[1-9]\d{15,}$/;
+
+/** `JSON.parse` rounds integers above 2^53, such as the ids of leases. As strings, they stay exact. */
+function parseExactly(text: string) {
+  const quoted = (token: string): string => (LONG_INTEGER.test(token) ? `"${token}"` : token);
+  return JSON.parse(/\d{16}/.test(text) ? text.replace(STRING_OR_NUMBER, quoted) : text);
 }
 
 const COMMA = Buffer.from(",");

@@ -1,4 +1,6 @@
 import { request } from "node:http";
+import { scaled } from "@quorate/test-kit";
+import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Json } from "../client.ts";
 import { putsOf } from "../model.ts";
@@ -24,6 +26,24 @@ it("the gateway uses base64, texts for numbers and no defaults, and ignores unkn
   expect(await post(url, "lease/leases", "")).toEqual([200, { header }]);
   const notFound = { code: 5, message: "etcdserver: requested lease not found" };
   expect(await post(url, "kv/lease/revoke", '{"ID":"7"}')).toEqual([404, notFound]);
+});
+
+it("the gateway reads each 64-bit integer exactly, as a number and as a string", async () => {
+  const { url } = await openServer();
+  const ids = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).filter((id) => id !== 0n);
+  // Digits and quotes inside strings are no numbers.
+  const [key, other] = ["1234567890123456", JSON.stringify('"\\ 12345678901234567890')];
+  await fc.assert(
+    fc.asyncProperty(ids, fc.boolean(), async (id, isQuoted) => {
+      const ID = isQuoted ? `"${id}"` : id;
+      expect((await post(url, "lease/grant", `{"TTL": 60, "ID": ${ID}}`))[1].ID).toBe(String(id));
+      await post(url, "kv/put", `{"other":${other},"key":"${key}","lease":${ID}}`);
+      expect((await post(url, "lease/keepalive", `{"ID":${ID}}`))[1].result).toMatchObject({ ID: `${id}`, TTL: "60" });
+      expect((await post(url, "lease/timetolive", `{"ID":${ID},"keys":true}`))[1].keys).toEqual([key]);
+      expect((await post(url, "lease/revoke", `{"ID":${ID}}`))[0]).toBe(200);
+    }),
+    { examples: [[7587848875123456789n, false]], numRuns: scaled({ small: 10, all: 200 }) },
+  );
 });
 
 it("the gateway joins the slices of a long range", async () => {
