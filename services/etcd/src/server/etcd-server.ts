@@ -7,6 +7,7 @@ import {
   type ClientControls,
   type ClientServer,
   type Counter,
+  clientCertificate,
   countRefusals,
   HELD_BYTES_MAX,
   type Instruments,
@@ -217,7 +218,7 @@ class EtcdServer implements ClientServer {
     const { client, headers, path } = request;
     // Load balancers check the health under their own names, and the answers contain no data.
     const probe = request.method === "GET" ? this.#probe(path) : undefined;
-    const refusal = this.#guard.refusal(headers, client.socket.localAddress);
+    const refusal = this.#mayUseAnyHost(request) ? undefined : this.#guard.refusal(headers, client.socket.localAddress);
     const method = BY_GATEWAY_PATH.get(path.replace(/^\/v3beta\//, "/v3/"));
     if (probe !== undefined) sendJson(exchange, ...probe);
     else if (refusal !== undefined) {
@@ -226,6 +227,13 @@ class EtcdServer implements ClientServer {
     } else if (method === undefined) sendError(exchange, new Status("NOTFOUND", "Not Found"));
     else if (request.method !== "POST") sendError(exchange, new Status("UNIMPLEMENTED", "Method Not Allowed"));
     else void this.#serve(request, method, new Gateway(exchange, method));
+  }
+
+  /** The check of the host name keeps web pages from using the access of their browser's machine. They send an `Origin` with a POST. */
+  #mayUseAnyHost({ client, headers }: Request): boolean {
+    const { access, replica } = this.#parts;
+    const needsSignIn = replica.usersRevision !== undefined && access.anonymous === undefined;
+    return headers.origin === undefined && (needsSignIn || clientCertificate(client.socket)?.kind === "valid");
   }
 
   #probe(path: string): [status: number, body: object] | undefined {

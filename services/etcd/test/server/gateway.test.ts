@@ -1,4 +1,5 @@
 import { request } from "node:http";
+import { json } from "node:stream/consumers";
 import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { expect, it } from "vitest";
@@ -92,4 +93,20 @@ it("the gateway refuses the pages of other sites and foreign host names, but not
     await statusOf("/v3/kv/put", { host: "etcd.example" }),
     await statusOf("/health", { host: "other" }),
   ]).toEqual([200, 200]);
+});
+
+it("the gateway accepts any host name from programs that must sign in, and not in an open cluster", async () => {
+  const { run, url } = await openServer();
+  const send = (path: string, body: object, headers: Record<string, string> = {}) =>
+    new Promise<[number | undefined, Json]>((resolve) => {
+      const options = { method: "POST", headers: { host: "etcd:2379", ...headers }, agent: false };
+      request(`${url}/v3/${path}`, options, async (response) =>
+        resolve([response.statusCode, await json(response)]),
+      ).end(JSON.stringify(body));
+    });
+  const put = async (headers: Record<string, string>) => (await send("kv/put", { key: "YQ==" }, headers))[0];
+  expect(await put({ authorization: "invented" })).toBe(403);
+  await run("USER.SET root PASSWORD secret +@all");
+  const [, { token: authorization }] = await send("auth/authenticate", { name: "root", password: "secret" });
+  expect([await put({ authorization }), await put({ authorization, origin: "http://etcd:2379" })]).toEqual([200, 403]);
 });
