@@ -124,8 +124,11 @@ export const AUTH: Readonly<Record<string, Handler>> = {
 
   RoleAdd: command(({ name }: Password) => ["ETCD.ROLE", "ADD", utf8(name)]),
   RoleDelete: command(async ({ role }: { readonly role: string }, context) => {
-    await readUser(context, ROOT);
+    const users = namesIn(await context.caller.run(["USER.LIST"]));
     checkRootStays(context, role);
+    // The rights of this role are rules of its users, and would outlast it.
+    if (role === ROOT && users.some((name) => name !== DEFAULT_USER && isRoot(context, name)))
+      throw statusOf(errors.invalidAuthChange().reply);
     return ["ETCD.ROLE", "DROP", utf8(role)];
   }),
   RoleList: method(async (_, { caller }) => ({ roles: namesIn(await caller.run(["ETCD.ROLES"])) })),

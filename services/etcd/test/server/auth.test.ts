@@ -131,3 +131,13 @@ it("a tenant watches only its own keys, and its ended token does not reach those
   replica.advance(301_000);
   expect(await messageOf(ann, "Range", { key: "a" })).toBe("invalid auth token");
 });
+
+it("the role root cannot be deleted while a user has it", async () => {
+  const { client } = await openServer();
+  await client.call("UserAdd", { name: "ann", options: { no_password: true } });
+  await client.call("RoleAdd", { name: "root" });
+  await client.call("UserGrantRole", { user: "ann", role: "root" });
+  expect(await messageOf(client, "RoleDelete", { role: "root" })).toBe("invalid auth management");
+  await client.call("UserRevokeRole", { name: "ann", role: "root" });
+  expect(await messageOf(client, "RoleDelete", { role: "root" })).toBeUndefined();
+});
