@@ -33,7 +33,8 @@ export class MemberUrls {
     this.#listen = listen;
     const { replica, service } = this.#options;
     this.#close = replica.peers.serve(service, {
-      up: () => undefined,
+      // Later, the member may hang, and a client would wait for its answer.
+      up: (member) => void this.#ask(member),
       down: (member) => {
         const answer = this.#answers.get(member);
         if (replica.epoch.members.every(({ number }) => number !== member)) this.#answers.delete(member);

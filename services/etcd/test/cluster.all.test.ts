@@ -39,6 +39,15 @@ it("after a kill, a watch resumes on another replica without a gap, and a token 
   expect(hashes[0]).toBe(hashes[1]);
 });
 
+it("the member list has the URL of a member that hangs", async () => {
+  const cluster = await startProcessCluster({ etcd: true });
+  const [client, third] = await Promise.all([0, 2].map((index) => TestClient.connect(cluster.etcdUrl(index))));
+  for (const each of [third!, client!]) await each.put("a");
+  cluster.process(2).kill("SIGSTOP");
+  const { members } = await client!.call("MemberList").finally(() => cluster.process(2).kill("SIGCONT"));
+  expect(members.at(-1).clientURLs).toEqual([cluster.etcdUrl(2)]);
+});
+
 it("a snapshot has the form that etcdctl checks, and restores with a higher revision", async () => {
   const old = await TestClient.connect((await startProcessCluster({ replicas: 1, etcd: true })).etcdUrl(0));
   await old.put("a", "x".repeat(1_400_000));
