@@ -35,6 +35,8 @@ it("after a kill, a watch resumes on another replica without a gap, and a token 
   events.push(...(await eventsOf(resumed, 200 - events.length)));
   expect(events.map(({ kv }) => Number(kv.mod_revision))).toEqual(Array.from({ length: 200 }, (_, at) => at + 2));
   expect(await third!.open("LeaseKeepAlive", { ID }).next()).toMatchObject({ TTL: "120" });
+  const { dbSize, dbSizeQuota } = await second!.call("Status");
+  expect(Number(dbSizeQuota)).toBeGreaterThan(Number(dbSize));
   const hashes = await Promise.all([second!, third!].map(async (client) => (await client.call("HashKV")).hash));
   expect(hashes[0]).toBe(hashes[1]);
 });

@@ -40,6 +40,9 @@ export interface Caller {
   run(words: readonly Word[], consistency?: Consistency): Promise<Reply>;
 }
 
+/** What decides how long a refused command waits. */
+type Waiter = Pick<Call, "client" | "dueAt" | "isOver" | "needsLeader">;
+
 interface Token {
   readonly user: string;
   readonly endsAt: Millis;
@@ -78,7 +81,7 @@ export class Callers {
   }
 
   /** The user of the token, of the certificate, or of clients that need not sign in. Throws or rejects with a `Status`. */
-  identify(call: Call, headers: IncomingHttpHeaders): Caller | Promise<Caller> {
+  identify(call: Waiter, headers: IncomingHttpHeaders): Caller | Promise<Caller> {
     const [access, { client }] = [this.#access, call];
     if (access.open) return this.#callerOf(call, undefined);
     const users = (): Reply => (this.#replica.usersRevision === undefined ? USERS_UNKNOWN : OK);
@@ -94,7 +97,7 @@ export class Callers {
   }
 
   /** Returns a token. */
-  async signIn(call: Call, user: string, password: string): Promise<string> {
+  async signIn(call: Waiter, user: string, password: string): Promise<string> {
     // Another replica may have acknowledged the user or its password a moment ago.
     await this.read(call, ["USER.REVISION"]);
     if (this.#access.open) throw etcdError("authDisabled");
@@ -114,7 +117,7 @@ export class Callers {
   }
 
   /** A linearizable read with all permissions. */
-  read(call: Call, words: readonly Word[]): Promise<Reply> {
+  read(call: Waiter, words: readonly Word[]): Promise<Reply> {
     const replica = this.#replica;
     const attempt = (): Promise<Reply> =>
       new Promise((resolve) =>
@@ -131,7 +134,7 @@ export class Callers {
     for (const connection of this.#idle.splice(0)) connection.close();
   }
 
-  #callerOf(call: Call, name: string | undefined): Caller {
+  #callerOf(call: Waiter, name: string | undefined): Caller {
     const user = name ?? this.#access.anonymous ?? "";
     const signIn = name === undefined ? NO_SIGN_IN : this.#access.signedIn(name, false);
     return {
@@ -147,7 +150,7 @@ export class Callers {
   }
 
   /** Rejects with a `Status` for an error reply. `no leader` and `too many requests` mean that the command was not applied. */
-  async #patiently(call: Call, attempt: (isFirst: boolean) => Promise<Reply> | Reply): Promise<Reply> {
+  async #patiently(call: Waiter, attempt: (isFirst: boolean) => Promise<Reply> | Reply): Promise<Reply> {
     let reply = await attempt(true);
     if (isPassingRefusal(reply)) {
       const until = Math.min(call.dueAt, performance.now() + WAIT_MS);
@@ -185,7 +188,7 @@ export class Callers {
     return connection;
   }
 
-  async #userOf(call: Call, text: string): Promise<string> {
+  async #userOf(call: Waiter, text: string): Promise<string> {
     const replica = this.#replica;
     const known = this.#tokens.get(text);
     const isKnown =
@@ -201,7 +204,7 @@ export class Callers {
     return token.user;
   }
 
-  async #readToken(call: Call, text: string): Promise<Token | undefined> {
+  async #readToken(call: Waiter, text: string): Promise<Token | undefined> {
     this.#tokens.delete(text);
     const [user, endsAt, usersRevision, mark] = itemsIn(await this.read(call, ["ETCD.TOKEN", hashOf(text)]));
     if (user === undefined || numberIn(endsAt) <= this.#replica.now()) return undefined;

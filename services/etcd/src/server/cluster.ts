@@ -57,6 +57,8 @@ async function status(_: unknown, { caller, server }: Context): Promise<object> 
     header: server.header(revision!),
     ...{ version: ETCD_VERSION, storageVersion: ETCD_VERSION, dbSize, dbSizeInUse: dbSize },
     ...{ raftIndex: replica.appliedIndex, raftAppliedIndex: replica.appliedIndex, raftTerm: epoch + 1 },
+    // Tenants learn nothing about the disk.
+    dbSizeQuota: caller.tenant === 0 ? server.quotaOf(dbSize) : undefined,
     leader: ready && leader !== Infinity ? memberId(leader) : 0,
     errors: ready ? [] : [etcdError("noQuorum").message, why],
     isLearner: replica.role !== "member",

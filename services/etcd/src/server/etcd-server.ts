@@ -22,14 +22,15 @@ import {
 } from "@quorate/server";
 import { Watches } from "../watch/watches.ts";
 import { bytesOfText } from "../wire/messages.ts";
-import { METHODS, type Method } from "../wire/schema.ts";
+import { HEALTH_METHODS, METHODS, type Method } from "../wire/schema.ts";
 import { etcdError, Status } from "../wire/status.ts";
 import { AUTH, authenticate } from "./auth.ts";
 import { Call, type Protocol } from "./call.ts";
 import { Callers } from "./callers.ts";
 import { type ClientLimits, Clients } from "./clients.ts";
-import { CLUSTER, ETCD_VERSION } from "./cluster.ts";
+import { CLUSTER } from "./cluster.ts";
 import { Counts } from "./counts.ts";
+import { EtcdMetrics, METRICS_TYPE } from "./etcd-metrics.ts";
 import { Gateway, type HttpExchange, sendError, sendJson } from "./gateway.ts";
 import { Grpc, refuseStream } from "./grpc.ts";
 import { type Handler, keepSignedIn, readStale, type ServerParts, statusNumber } from "./handler.ts";
@@ -37,6 +38,7 @@ import { KV } from "./kv.ts";
 import { LEASES } from "./leases.ts";
 import { Listener, type Request } from "./listener.ts";
 import { LOCKS } from "./locks.ts";
+import { checkHealth, probe, watchHealth } from "./probes.ts";
 import { ClientStream, watch } from "./watch.ts";
 
 export interface EtcdSettings {
@@ -52,7 +54,13 @@ export interface EtcdSettings {
 export interface EtcdServerOptions extends Omit<ServerHost, "settings">, EtcdSettings {}
 
 const HANDLERS: Readonly<Record<string, Handler>> = { ...KV, Watch: watch, ...LEASES, ...CLUSTER, ...AUTH, ...LOCKS };
-const BY_PATH = new Map([...METHODS.values()].map((method) => [method.path, method]));
+/** These need no sign-in. */
+const PUBLIC_HANDLERS: Readonly<Record<string, (server: ServerParts, call: Call) => Promise<object>>> = {
+  Authenticate: authenticate,
+  HealthCheck: checkHealth,
+  HealthWatch: watchHealth,
+};
+const BY_PATH = new Map([...METHODS.values(), ...HEALTH_METHODS].map((method) => [method.path, method]));
 const BY_GATEWAY_PATH = new Map(
   [...METHODS.values()].flatMap((method) => method.gatewayPaths.map((path) => [path, method] as const)),
 );
@@ -83,6 +91,7 @@ class EtcdServer implements ClientServer {
   readonly #logger: Logger;
   readonly #requests: Counter;
   readonly #refused: (reason: string, client: string) => void;
+  readonly #metrics = new EtcdMetrics();
   readonly #opening = new Opening();
   /** The calls that can last. */
   readonly #lasting = new Set<Call>();
@@ -120,6 +129,10 @@ class EtcdServer implements ClientServer {
       ),
       counts: new Counts(),
       urls: new MemberUrls({ replica, service: this.name, scheme, hostName: hosts[0], others }),
+      quotaOf: (bytes) => {
+        const freeBytes = instruments.figures(Infinity)?.freeBytes;
+        return freeBytes === undefined ? undefined : bytes + freeBytes;
+      },
       ...idsOf(replica),
     };
     const help = "Calls of etcd clients, by method and status code of gRPC.";
@@ -217,14 +230,15 @@ class EtcdServer implements ClientServer {
   #serveHttp(request: Request, exchange: HttpExchange): void {
     const { client, headers, path } = request;
     // Load balancers check the health under their own names, and the answers contain no data.
-    const probe = request.method === "GET" ? this.#probe(path) : undefined;
+    const health = request.method === "GET" ? probe(this.#parts.replica, path, request.query) : undefined;
     const refusal = this.#mayUseAnyHost(request) ? undefined : this.#guard.refusal(headers, client.socket.localAddress);
     const method = BY_GATEWAY_PATH.get(path.replace(/^\/v3beta\//, "/v3/"));
-    if (probe !== undefined) sendJson(exchange, ...probe);
+    if (health !== undefined) sendJson(exchange, ...health);
     else if (refusal !== undefined) {
       this.#refused(refusal.code, client.address);
       sendError(exchange, new Status("DENIED", refusal.message));
-    } else if (method === undefined) sendError(exchange, new Status("NOTFOUND", "Not Found"));
+    } else if (path === "/metrics" && request.method === "GET") void this.#serveMetrics(request, exchange);
+    else if (method === undefined) sendError(exchange, new Status("NOTFOUND", "Not Found"));
     else if (request.method !== "POST") sendError(exchange, new Status("UNIMPLEMENTED", "Method Not Allowed"));
     else void this.#serve(request, method, new Gateway(exchange, method));
   }
@@ -236,13 +250,19 @@ class EtcdServer implements ClientServer {
     return headers.origin === undefined && (needsSignIn || clientCertificate(client.socket)?.kind === "valid");
   }
 
-  #probe(path: string): [status: number, body: object] | undefined {
-    if (path === "/version")
-      return [200, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION, storage: ETCD_VERSION }];
-    if (path === "/livez") return [200, { health: "true", reason: "" }];
-    if (path !== "/health" && path !== "/readyz") return undefined;
-    const { ready, why } = this.#parts.replica.ready();
-    return [ready ? 200 : 503, { health: String(ready), reason: ready ? "" : why }];
+  async #serveMetrics({ client, headers }: Request, exchange: HttpExchange): Promise<void> {
+    try {
+      const caller = await this.#parts.callers.identify(
+        { client, dueAt: 0, isOver: false, needsLeader: false },
+        headers,
+      );
+      if (caller.tenant !== 0) throw etcdError("denied");
+      const text = this.#metrics.print(this.#parts);
+      exchange.input.resume();
+      if (exchange.begin(200, METRICS_TYPE)) exchange.output.end(text);
+    } catch (error) {
+      sendError(exchange, error instanceof Status ? error : this.#reportDefect(error, "metrics"));
+    }
   }
 
   async #serve({ client, headers }: Request, method: Method, protocol: Protocol): Promise<void> {
@@ -259,7 +279,7 @@ class EtcdServer implements ClientServer {
       if (server.access.open || server.access.anonymous !== undefined) this.#clients.admit(client);
       // A client can delay its request until its token has ended, or its user has another password.
       await call.arrived();
-      if (name === "Authenticate") call.finish(undefined, await authenticate(server, call));
+      if (name in PUBLIC_HANDLERS) call.finish(undefined, await PUBLIC_HANDLERS[name]!(server, call));
       else {
         const context = { server, call, caller: await server.callers.identify(call, headers) };
         this.#clients.admit(client);
@@ -274,6 +294,7 @@ class EtcdServer implements ClientServer {
     this.#openCalls--;
     if (isLasting) this.#lasting.delete(call);
     call.release();
+    this.#metrics.count(method, code);
     this.#requests.inc({ method: name, code: String(code) });
   }
 

@@ -12,8 +12,8 @@ import type { EncodedList, Protocol } from "./call.ts";
 export interface HttpExchange {
   readonly input: Readable;
   readonly output: Writable;
-  /** Writes the headers of a response in JSON. Returns false if the client is gone. */
-  begin(status: number): boolean;
+  /** Writes the headers of a response, by default one in JSON. Returns false if the client is gone. */
+  begin(status: number, type?: string): boolean;
 }
 
 /** Room for the largest request in base64. */

@@ -17,6 +17,8 @@ export interface ServerParts {
   readonly watches: Watches;
   readonly counts: Counts;
   readonly urls: MemberUrls;
+  /** The size to which a store of `bytes` can grow on this disk; undefined while that is not known. */
+  quotaOf(bytes: number): number | undefined;
   /** The id that clients see for a member. */
   memberId(number: number): number;
   /** The header of a response. */

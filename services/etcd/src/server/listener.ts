@@ -22,6 +22,7 @@ export interface Request {
   readonly method: string;
   /** Without the query. */
   readonly path: string;
+  readonly query: string;
   readonly headers: IncomingHttpHeaders;
 }
 
@@ -52,7 +53,11 @@ const HTTP2_OPTIONS = {
 const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
 
 const ignore = (): void => {};
-const pathOf = (target: string): string => target.split("?", 1)[0]!;
+
+function partsOf(target: string): Pick<Request, "path" | "query"> {
+  const [path = "", query = ""] = target.split("?", 2);
+  return { path, query };
+}
 
 export class Listener {
   readonly #options: ListenerOptions;
@@ -86,8 +91,9 @@ export class Listener {
       const client = clients.of(input.socket);
       // Node.js reads further requests of the connection without a limit, and holds their responses.
       if (client === undefined || output.socket === null) return void input.socket.destroy();
-      const begin = (status: number): boolean => !output.writeHead(status, { "Content-Type": JSON_TYPE }).destroyed;
-      const request = { client, method: input.method ?? "", path: pathOf(input.url ?? ""), headers: input.headers };
+      const begin = (status: number, type = JSON_TYPE): boolean =>
+        !output.writeHead(status, { "Content-Type": type }).destroyed;
+      const request = { client, method: input.method ?? "", ...partsOf(input.url ?? ""), headers: input.headers };
       options.onHttp(request, { input: input.on("error", ignore), output: output.on("error", ignore), begin });
     });
   }
@@ -170,11 +176,11 @@ export class Listener {
         const bytes = raw.reduce((sum, text) => sum + 2 * text.length, STREAM_BYTES);
         stream.on("error", ignore).on("close", () => client.hold(-bytes));
         client.hold(bytes);
-        const request = { client, method: String(headers[":method"]), path: pathOf(String(headers[":path"])), headers };
+        const request = { client, method: String(headers[":method"]), ...partsOf(String(headers[":path"])), headers };
         if (headers["content-type"]?.startsWith("application/grpc") === true) return onGrpc(request, stream);
-        const begin = (status: number): boolean => {
+        const begin = (status: number, type = JSON_TYPE): boolean => {
           if (stream.closed || stream.destroyed) return false;
-          stream.respond({ ":status": status, "content-type": JSON_TYPE });
+          stream.respond({ ":status": status, "content-type": type });
           return true;
         };
         const host = String(headers[":authority"] ?? headers.host);

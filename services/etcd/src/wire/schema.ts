@@ -11,6 +11,7 @@ const ENUMERATIONS = {
   AlarmAction: "GET ACTIVATE DEACTIVATE",
   AlarmType: "NONE NOSPACE CORRUPT",
   PermissionType: "READ WRITE READWRITE",
+  Serving: "UNKNOWN SERVING NOT_SERVING SERVICE_UNKNOWN",
 };
 
 /**
@@ -61,13 +62,16 @@ const MESSAGES = {
   MembersRequest: "bool linearizable",
   MembersResponse: "Header header, Member[] members",
   StatusResponse: `Header header, string version, int64 dbSize, uint64 leader, uint64 raftIndex, uint64 raftTerm,
-    uint64 raftAppliedIndex, string[] errors, int64 dbSizeInUse, bool isLearner, string storageVersion`,
+    uint64 raftAppliedIndex, string[] errors, int64 dbSizeInUse, bool isLearner, string storageVersion, int64 dbSizeQuota`,
   AlarmRequest: "AlarmAction action",
   Alarm: "uint64 memberID, AlarmType alarm",
   AlarmResponse: "Header header, Alarm[] alarms",
   HashRequest: "int64 revision",
   HashResponse: "Header header, uint32 hash, int64 compact_revision, int64 hash_revision",
   SnapshotResponse: "Header header, uint64 remaining_bytes, bytes blob, string version",
+
+  HealthRequest: "string service",
+  HealthResponse: "Serving status",
 
   Name: "string name",
   Role: "string role",
@@ -215,3 +219,13 @@ export const METHODS: ReadonlyMap<string, Method> = new Map(
     ]),
   ),
 );
+
+/** The health service of gRPC. It is no part of etcd's API, and needs no sign-in. */
+export const HEALTH_METHODS: readonly Method[] = ["Check", "Watch"].map((name) => ({
+  name: `Health${name}`,
+  path: `/grpc.health.v1.Health/${name}`,
+  gatewayPaths: [],
+  request: root.lookupType("HealthRequest"),
+  response: root.lookupType("HealthResponse"),
+  isStream: name === "Watch",
+}));
