@@ -104,3 +104,19 @@ tests:
               description: Run `etcdctl compact`, or let the store compact itself with `ETCD.RETAIN`.
       - { eval_time: 9h, alertname: QuorateEtcdHistoryGrows, exp_alerts: [] }
       - { eval_time: 16h, alertname: QuorateEtcdHistoryGrows, exp_alerts: [] }
+  - interval: 5m
+    input_series:
+      - { series: 'quorate_etcd_history_bytes{instance="a"}', values: "0+1000x12" }
+      - { series: 'quorate_disk_free_bytes{instance="a"}', values: "50000-1000x12" }
+      - { series: 'quorate_etcd_history_bytes{instance="large"}', values: "0+1000x12" }
+      - { series: 'quorate_disk_free_bytes{instance="large"}', values: "500000-1000x12" }
+      - { series: 'quorate_etcd_history_bytes{instance="compacted"}', values: "0+1000x3 2000+1000x8" }
+      - { series: 'quorate_disk_free_bytes{instance="compacted"}', values: "50000-1000x12" }
+    alert_rule_test:
+      - eval_time: 45m
+        alertname: QuorateEtcdHistoryFillsDisk
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: Without a compaction, the etcd history fills the disk of a within 12 hours
+              description: Run `etcdctl compact`, or let the store compact itself with `ETCD.RETAIN`.

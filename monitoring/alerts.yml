@@ -117,3 +117,13 @@ groups:
         annotations:
           summary: The etcd history has grown for six hours without a compaction
           description: Run `etcdctl compact`, or let the store compact itself with `ETCD.RETAIN`.
+      - alert: QuorateEtcdHistoryFillsDisk
+        # etcd stops at its quota. This store has none, and a fast writer can fill the disk before the alert above fires.
+        expr: >-
+          deriv(quorate_etcd_history_bytes[30m]) * 12 * 3600 > quorate_disk_free_bytes
+          and resets(quorate_etcd_history_bytes[1h]) == 0
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: Without a compaction, the etcd history fills the disk of {{ $labels.instance }} within 12 hours
+          description: Run `etcdctl compact`, or let the store compact itself with `ETCD.RETAIN`.
