@@ -19,13 +19,15 @@ import { ALL_KEYS, contains, type KeyRange, rangeOf } from "./key-range.ts";
 import { keyValue } from "./kv.ts";
 import { PUT_EXAMPLE, printedColor } from "./kv-commands.ts";
 import { Permits } from "./roles.ts";
-import { type Change, COMPACTION, NO_LEASE, openForReads, openForWrites, Store } from "./store.ts";
+import { type Change, COMPACTION, NO_LEASE, openForReads, openForWrites, RETENTION, Store } from "./store.ts";
 import { Words } from "./words.ts";
 
 /** After this much, a page of events ends with its revision. After twice as much, it ends inside the revision. */
 const PAGE_CHANGES = 256;
 const PAGE_BYTES = 384 * 1024;
 const VERSIONS_MAX = 100;
+const MS_BY_UNIT = { SECONDS: 1000, MINUTES: 60_000, HOURS: 3_600_000 };
+const RETAINED_MS_MAX = 100_000 * MS_BY_UNIT.HOURS;
 
 export const compactions: DeadlineKind = {
   name: COMPACTION,
@@ -38,6 +40,17 @@ export const compactions: DeadlineKind = {
     if (store.hasGarbage) store.records.setDeadline(COMPACTION, u48(0), context.time);
     store.save();
     return { items };
+  },
+};
+
+/** Compacts the revision that was the newest one when the time of `ETCD.RETAIN` began. */
+export const retentions: DeadlineKind = {
+  name: RETENTION,
+  run(context, { id }) {
+    const [store, revision] = [new Store(context), readU48(id, 0)];
+    if (id !== u48(revision) + store.retention || revision <= store.state.compacted) return;
+    store.compact(revision);
+    store.save();
   },
 };
 
@@ -192,17 +205,23 @@ export const historyCommands: readonly CommandDefinition[] = [
   },
   {
     name: "ETCD.RETAIN",
-    arity: 2,
+    arity: -2,
     flags: ["write", "dangerous", "changes-no-keys"],
     keys: NO_KEYS,
     summary:
-      "Makes the store compact itself, and keep at least so many revisions. With 0, the default, it keeps all until `ETCD.COMPACT`. The user must be allowed to write all keys.",
-    syntax: "ETCD.RETAIN revisions",
-    examples: [{ run: "ETCD.RETAIN 10000", reply: "OK" }],
+      "Makes the store compact itself, and keep at least this many revisions, or with a unit those of this much time. Each call replaces the earlier setting. With 0, the default, it keeps all until `ETCD.COMPACT`. The user must be allowed to write all keys.",
+    syntax: "ETCD.RETAIN count [SECONDS|MINUTES|HOURS]",
+    examples: [
+      { run: "ETCD.RETAIN 10000", reply: "OK" },
+      { run: "ETCD.RETAIN 30 SECONDS", reply: "OK" },
+    ],
     run(context, args) {
-      const [store, revisions] = [openForCompaction(context, "ETCD.RETAIN"), new Words(args).integer()];
-      if (revisions < 0 || revisions > U48_MAX) throw syntaxError();
-      store.state.retained = revisions;
+      const [store, words] = [openForCompaction(context, "ETCD.RETAIN"), new Words(args)];
+      const count = words.integer();
+      const unitMs = words.isDone ? 0 : MS_BY_UNIT[words.oneOf(["SECONDS", "MINUTES", "HOURS"])];
+      words.end();
+      if (count < 0 || count > U48_MAX || count * unitMs > RETAINED_MS_MAX) throw syntaxError();
+      Object.assign(store.state, { retained: unitMs === 0 ? count : 0, retainedMs: count * unitMs, notedAt: 0 });
       store.save();
       return OK;
     },
@@ -213,24 +232,25 @@ export const historyCommands: readonly CommandDefinition[] = [
     flags: ["readonly", "fast"],
     keys: NO_KEYS,
     summary:
-      "Describes the store: its revision, that of the last compaction, whether the space of that compaction is free, the setting of `ETCD.RETAIN`, the number of keys, the bytes of keys and leases, the bytes of all values and events, and the phase of an import.",
+      "Describes the store: its revision, that of the last compaction, whether the space of that compaction is free, the revisions and the seconds of `ETCD.RETAIN`, the number of keys, the bytes of keys and leases, the bytes of all values and events, and the phase of an import.",
     syntax: "ETCD.STATUS",
     examples: [
       {
         run: "ETCD.STATUS",
         reply: [
           ' 1) "revision"\n 2) (integer) 1\n 3) "compacted"\n 4) (integer) -1\n 5) "compacting"\n 6) (integer) 0',
-          ' 7) "retained"\n 8) (integer) 0\n 9) "keys"\n10) (integer) 0\n11) "key-bytes"\n12) (integer) 0',
-          '13) "history-bytes"\n14) (integer) 0\n15) "phase"\n16) "serving"',
+          ' 7) "retained"\n 8) (integer) 0\n 9) "retained-seconds"\n10) (integer) 0\n11) "keys"\n12) (integer) 0',
+          '13) "key-bytes"\n14) (integer) 0\n15) "history-bytes"\n16) (integer) 0\n17) "phase"\n18) "serving"',
         ].join("\n"),
       },
     ],
     run(context) {
       const { bytes, hasGarbage, state } = new Store(context);
-      const { compacted, floor, keyCount: keys, retained, revision } = state;
+      const { compacted, floor, keyCount: keys, retained, retainedMs, revision } = state;
       const compacting = Number(hasGarbage || floor < compacted);
       const sizes = { "key-bytes": bytes.current, "history-bytes": bytes.history };
-      const numbers = Object.entries({ revision, compacted, compacting, retained, keys, ...sizes });
+      const retention = { retained, "retained-seconds": retainedMs / 1000 };
+      const numbers = Object.entries({ revision, compacted, compacting, ...retention, keys, ...sizes });
       const entries = numbers.map(([name, value]) => [bulk(name), integer(value)] as const);
       return { kind: "map", entries: [...entries, [bulk("phase"), bulk(state.phase)]] };
     },

@@ -31,6 +31,7 @@ const CURRENT: RecordKind = { name: "etcd", isForTenants: true };
 const HISTORY: RecordKind = { name: "etcd.history", isForTenants: true };
 
 export const COMPACTION = "etcd.compaction";
+export const RETENTION = "etcd.retention";
 /** Watches that were open before a compaction have so long to read the events that it removes. */
 const COMPACTION_DELAY_MS = 1000;
 
@@ -85,8 +86,11 @@ interface State {
   /** Compaction has removed the events below this revision. It continues here, so that it passes no unflushed deletions. */
   oldest: number;
   keyCount: number;
-  /** The number of revisions that the store keeps without a request for compaction; 0: all. */
+  /** The store compacts itself, and keeps so many revisions, or those of so much time; 0: no such limit. */
   retained: number;
+  retainedMs: number;
+  /** When the store has last noted its revision, to compact it after `retainedMs`. */
+  notedAt: number;
   generation: number;
   phase: (typeof PHASES)[number];
 }
@@ -118,6 +122,11 @@ export class Store {
     return `g${varint(this.state.generation)}`;
   }
 
+  /** Names the setting and the keys for which a revision was noted. */
+  get retention(): ByteString {
+    return varint(this.state.retainedMs) + this.prefix;
+  }
+
   /** Events below the floor may still exist. */
   get hasGarbage(): boolean {
     return this.state.oldest < this.state.floor;
@@ -128,10 +137,14 @@ export class Store {
   }
 
   save(): void {
-    const { compacted, retained, revision } = this.state;
+    const [{ compacted, notedAt, retained, retainedMs, revision }, { start }] = [this.state, this.context];
     if (this.#isRestored) this.#scheduleRemoval();
     // In steps of a tenth, because each compaction has a deadline.
     if (retained > 0 && revision - compacted > 1.1 * retained + 1) this.compact(revision - retained);
+    if (retainedMs > 0 && revision > compacted && start >= notedAt + retainedMs / 10) {
+      this.state.notedAt = start;
+      this.records.setDeadline(RETENTION, u48(revision) + this.retention, start + retainedMs);
+    }
     this.records.put("s", sized(clusterOf(this.context)) + packState(this.state));
   }
 
@@ -325,13 +338,16 @@ const FIRST_STATE: State = {
   oldest: 0,
   keyCount: 0,
   retained: 0,
+  retainedMs: 0,
+  notedAt: 0,
   generation: 0,
   phase: "serving",
 };
 
-function packState({ compacted, floor, generation, keyCount, oldest, phase, retained, revision }: State): ByteString {
-  const revisions = u48(revision) + varint(compacted + 1) + varint(floor) + varint(oldest);
-  return revisions + u48(keyCount) + varint(retained) + varint(generation) + varint(PHASES.indexOf(phase));
+function packState(state: State): ByteString {
+  const revisions = u48(state.revision) + varint(state.compacted + 1) + varint(state.floor) + varint(state.oldest);
+  const retention = varint(state.retained) + varint(state.retainedMs) + varint(state.notedAt);
+  return revisions + u48(state.keyCount) + retention + varint(state.generation) + varint(PHASES.indexOf(state.phase));
 }
 
 const unpackState = (from: Unpacker): State => ({
@@ -341,6 +357,8 @@ const unpackState = (from: Unpacker): State => ({
   oldest: from.varint(),
   keyCount: from.u48(),
   retained: from.varint(),
+  retainedMs: from.varint(),
+  notedAt: from.varint(),
   generation: from.varint(),
   phase: PHASES[from.varint()]!,
 });
