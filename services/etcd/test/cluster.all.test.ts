@@ -50,7 +50,7 @@ it("the member list has the URL of a member that hangs", async () => {
   expect(members.at(-1).clientURLs).toEqual([cluster.etcdUrl(2)]);
 });
 
-it("a snapshot has the form that etcdctl checks, and restores with a higher revision", async () => {
+it("a snapshot has the form that etcdctl checks, and each restore of it ends the watches of the one before", async () => {
   const old = await TestClient.connect((await startProcessCluster({ replicas: 1, etcd: true })).etcdUrl(0));
   await old.put("a", "x".repeat(1_400_000));
   const blobs: Uint8Array[] = [];
@@ -61,12 +61,17 @@ it("a snapshot has the form that etcdctl checks, and restores with a higher revi
     createHash("sha256").update(bytes.subarray(0, -32)).digest(),
   ]);
   writeFileSync(backup, bytes);
-  const client = await TestClient.connect((await startProcessCluster({ replicas: 1, etcd: true, backup })).etcdUrl(0));
-  const { header, kvs } = await client.call("Range", { key: "a", keys_only: true });
-  expect([header.revision, kvs[0].mod_revision]).toEqual(["1000000002", "2"]);
-  expect(await (await client.watch({ key: "a", start_revision: 3 })).next()).toMatchObject({
-    compact_revision: "1000000002",
-  });
+  let seen = 2;
+  for (const _ of [1, 2]) {
+    const client = await TestClient.connect(
+      (await startProcessCluster({ replicas: 1, etcd: true, backup })).etcdUrl(0),
+    );
+    const { header, kvs } = await client.call("Range", { key: "a", keys_only: true });
+    expect([Number(header.revision) > seen + 1, kvs[0].mod_revision]).toEqual([true, "2"]);
+    const stream = await client.watch({ key: "a", start_revision: seen + 1 });
+    expect(await stream.next()).toMatchObject({ compact_revision: header.revision });
+    for (const key of "bcd") seen = await client.put(key);
+  }
 });
 
 it("quorate import follows a source through its restart, begins anew after a kill, and keeps revisions and leases", async () => {

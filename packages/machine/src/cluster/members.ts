@@ -40,6 +40,8 @@ export interface Cluster {
   readonly first: Epoch;
   readonly operators?: Operators | undefined;
   readonly users?: FirstUsers | undefined;
+  /** See `Genesis.restoredAt`. */
+  readonly restoredAt?: number | undefined;
   /** The first feature level. Default: the highest of this build. */
   readonly level?: Level;
   /** Checks an Ed25519 signature. All replicas must get the same result. */

@@ -160,6 +160,8 @@ export interface Access {
  */
 export interface Membership {
   readonly roster: Roster;
+  /** The Unix time at which the first members were given the content of a backup; 0 if they began without one. */
+  readonly restoredAt: Millis;
   /** The fault model of the epoch. */
   readonly isByzantine: boolean;
   /** Whether the users allow Byzantine mode: each has a key or a member, and one with a key can administer. */

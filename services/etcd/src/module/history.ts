@@ -19,7 +19,16 @@ import { ALL_KEYS, contains, type KeyRange, rangeOf } from "./key-range.ts";
 import { keyValue } from "./kv.ts";
 import { PUT_EXAMPLE, printedColor } from "./kv-commands.ts";
 import { Permits } from "./roles.ts";
-import { type Change, COMPACTION, NO_LEASE, openForReads, openForWrites, RETENTION, Store } from "./store.ts";
+import {
+  type Change,
+  COMPACTION,
+  NO_LEASE,
+  openForReads,
+  openForWrites,
+  RETENTION,
+  REVISION_MAX,
+  Store,
+} from "./store.ts";
 import { Words } from "./words.ts";
 
 /** After this much, a page of events ends with its revision. After twice as much, it ends inside the revision. */
@@ -118,6 +127,23 @@ function openForCompaction(context: CommandContext, command: string): Store {
 const UPDATE = { run: "ETCD.PUT color blue", reply: "1) (integer) 3\n2) (nil)" };
 
 export const historyCommands: readonly CommandDefinition[] = [
+  {
+    name: "ETCD.BUMP",
+    arity: 2,
+    flags: ["write", "dangerous", "changes-no-keys"],
+    keys: NO_KEYS,
+    summary:
+      "Adds a number to the revision and discards the history, so that each watch ends. A restore does that by itself; use the command if the clock of the restore was behind. The user must be allowed to write all keys. Returns the revision.",
+    syntax: "ETCD.BUMP revisions",
+    examples: [PUT_EXAMPLE, { run: "ETCD.BUMP 1000", reply: "(integer) 1002" }],
+    run(context, args) {
+      const [store, revisions] = [openForCompaction(context, "ETCD.BUMP"), new Words(args).integer()];
+      if (revisions < 2 || store.state.revision + revisions > REVISION_MAX) throw syntaxError();
+      store.bump(revisions);
+      store.save();
+      return integer(store.state.revision);
+    },
+  },
   {
     name: "ETCD.COMPACT",
     arity: 2,

@@ -6,16 +6,14 @@ import { errors } from "./errors.ts";
 import { ALL_KEYS } from "./key-range.ts";
 import { Leases, TTL_MAX, TTL_MIN } from "./leases.ts";
 import { Permits } from "./roles.ts";
-import { NO_LEASE, positionOf, Store } from "./store.ts";
+import { NO_LEASE, positionOf, REVISION_MAX, Store } from "./store.ts";
 import { Words } from "./words.ts";
-
-/** Leaves room for thousands of restores, and for centuries of writes. */
-const REVISION_MAX = 2 ** 47;
 
 function begin(store: Store, revision: number): Reply {
   const { state } = store;
   if (revision < 1 || revision > REVISION_MAX) throw errors.importOrder();
-  const isUsed = state.keyCount > 0 || state.revision > revision || new Leases(store).ids().next().done !== true;
+  const isAhead = !store.isNew && state.revision > revision;
+  const isUsed = state.keyCount > 0 || isAhead || new Leases(store).ids().next().done !== true;
   if (state.phase === "serving" && isUsed) throw errors.notEmpty();
   store.clear(revision);
   state.phase = "copying";

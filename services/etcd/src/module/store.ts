@@ -40,7 +40,12 @@ export const NO_LEASE = "0";
 /** A record has 1,480 bytes for its key, with the name of its kind, the id of a lease or a position. */
 export const KEY_BYTES_MAX = 1400;
 
-/** Clients of the old cluster may have seen revisions after the backup. Their caches are valid only if no revision repeats. */
+/** Leaves room for centuries of writes. */
+export const REVISION_MAX: number = 2 ** 47;
+/** No cluster writes faster than this. */
+const REVISIONS_PER_MS = 100;
+/** The start of the year 2026. */
+const REVISIONS_SINCE = 1_767_225_600_000;
 const REVISIONS_SKIPPED = 1_000_000_000;
 const CLUSTER_CHARACTERS = 16;
 
@@ -101,6 +106,8 @@ export class Store {
   readonly state: State;
   readonly records: HostRecords;
   readonly #history: HostRecords;
+  /** No write has stored a state yet. */
+  readonly isNew: boolean;
   /** The state is from a backup, and no write has stored its new revision yet. */
   readonly #isRestored: boolean;
   /** The number of changes in the revision that this command has begun. */
@@ -112,9 +119,12 @@ export class Store {
     this.#history = context.records(HISTORY);
     const record = this.records.get("s");
     const from = new Unpacker(record ?? "");
-    this.#isRestored = record !== undefined && from.sized() !== clusterOf(context);
-    const state = (this.state = record === undefined ? { ...FIRST_STATE } : unpackState(from));
-    if (this.#isRestored) state.floor = state.compacted = state.revision += REVISIONS_SKIPPED;
+    const { restoredAt } = context.membership;
+    this.isNew = record === undefined;
+    // A store that the backup lacks may have had revisions later.
+    this.#isRestored = this.isNew ? restoredAt > 0 : from.sized() !== clusterOf(context);
+    this.state = this.isNew ? { ...FIRST_STATE } : unpackState(from);
+    if (this.#isRestored) this.#skipTo(revisionAfterRestore(this.state.revision, restoredAt));
   }
 
   /** The beginning of the keys of all records besides the state. */
@@ -267,6 +277,16 @@ export class Store {
     Object.assign(this.state, empty);
   }
 
+  /** Raises the revision, and discards the history. So each watch ends. */
+  bump(revisions: number): void {
+    this.#skipTo(this.state.revision + revisions);
+    this.#scheduleRemoval();
+  }
+
+  #skipTo(revision: number): void {
+    Object.assign(this.state, { revision, compacted: revision, floor: revision });
+  }
+
   #scheduleRemoval(): void {
     this.records.setDeadline(COMPACTION, u48(this.state.compacted), this.context.start + COMPACTION_DELAY_MS);
   }
@@ -328,6 +348,15 @@ export function* entriesOf(records: HostRecords, prefix: ByteString, range: KeyR
 
 /** A command has too few steps for 2^24 changes. */
 export const positionOf = (revision: number, number: number): ByteString => u48(revision) + u48(number).slice(3);
+
+/**
+ * Clients may have seen later revisions of the old cluster, or of an earlier restore of any of its backups. Their caches are valid
+ * only if no revision repeats. So the revision follows from the time of the restore, unless that clock is behind the backup.
+ */
+function revisionAfterRestore(last: number, restoredAt: number): number {
+  const ofClock = Math.min(REVISION_MAX, REVISIONS_PER_MS * (restoredAt - REVISIONS_SINCE));
+  return ofClock > last ? ofClock : last + REVISIONS_SKIPPED;
+}
 
 const clusterOf = ({ cluster }: CommandContext): ByteString => cluster.slice(0, CLUSTER_CHARACTERS);
 

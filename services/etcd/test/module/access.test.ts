@@ -32,6 +32,7 @@ describe("roles", () => {
       "HISTORY a",
       "COMPACT 1",
       "RETAIN 1",
+      "BUMP 5",
       "IMPORT BEGIN 5",
     ];
     const all = [...lines, "TXN IF 4 a VALUE = 1", "TXN ELSE 5 TXN THEN 2 RANGE a", "ROLES", "ROLE ADD own"];

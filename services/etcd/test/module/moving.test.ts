@@ -1,13 +1,14 @@
 // Keys that come from a backup, or from another etcd.
 import { fastDigester, MemoryStore, restoreAsNew } from "@quorate/machine";
 import { clusterOf } from "@quorate/test-kit/driver";
+import fc from "fast-check";
 import { expect, it } from "vitest";
 import { EtcdDriver } from "./driver.ts";
 
-function restored(from: EtcdDriver, id: string): EtcdDriver {
+function restored(from: EtcdDriver, id: string, restoredAt = 0): EtcdDriver {
   const store = new MemoryStore();
   restoreAsNew(store, fastDigester, from.snapshot().pieces);
-  return new EtcdDriver({ store, cluster: { ...clusterOf(1), id }, time: from.time + 3_600_000 });
+  return new EtcdDriver({ store, cluster: { ...clusterOf(1), id, restoredAt }, time: from.time + 3_600_000 });
 }
 
 it("a restore raises the revision before any write, compacts the old ones, and gives leases their time again", () => {
@@ -21,6 +22,36 @@ it("a restore raises the revision before any write, compacts the old ones, and g
   expect(driver.keys().map(({ modRevision }) => modRevision)).toEqual([2, 4, 1_000_000_005]);
   expect(driver.recordsOf("etcd.history")).toHaveLength(4);
   expect(restored(driver, "c3").status("revision")).toBe(2_000_000_005);
+});
+
+const NOON = Date.UTC(2027, 0, 1, 12);
+
+it("no revision repeats after restores of any backups, if a cluster writes at most 100 revisions in a millisecond", () => {
+  const restore = fc.record({ from: fc.nat(), afterMs: fc.integer({ min: 1, max: 1e9 }), writes: fc.nat(3) });
+  fc.assert(
+    fc.property(fc.array(restore, { maxLength: 6 }), (restores) => {
+      const first = new EtcdDriver({ cluster: clusterOf(1) });
+      first.must("", "PING");
+      // Its backup has no etcd keys yet.
+      const backups = [first];
+      let [now, seen] = [NOON, 1000];
+      for (const { afterMs, from, writes } of restores) {
+        const driver = restored(backups[from % backups.length]!, `d${backups.length}`, (now += afterMs));
+        expect(driver.status("compacted")).toBeGreaterThan(seen);
+        driver.must("", "PING", ...Array(writes).fill("ETCD.PUT a 1"));
+        seen = driver.status("revision");
+        backups.push(driver);
+      }
+    }),
+    { numRuns: 20 },
+  );
+});
+
+it("a restored cluster that has never had etcd keys takes an import with a lower revision", () => {
+  const driver = new EtcdDriver({ cluster: { ...clusterOf(1), restoredAt: NOON } });
+  driver.must("", "ETCD.IMPORT BEGIN 50", "ETCD.IMPORT END 1", "ETCD.PUT a 1");
+  driver.passDeadlines(5000);
+  expect([driver.status("revision"), driver.status("compacted"), driver.names]).toEqual([51, 50, ["a"]]);
 });
 
 it("an import refuses the reads of a part and all writes, and its leases do not end before it does", () => {

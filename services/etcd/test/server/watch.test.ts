@@ -82,3 +82,10 @@ it("a watch from the revision of an import is refused, because the import has no
   expect(await refused.next()).toMatchObject({ canceled: true, compact_revision: "901" });
   expect((await next.next()).events).toMatchObject([{ kv: { value: "blue" }, prev_kv: { value: "red" } }]);
 });
+
+it("ETCD.BUMP ends the open watches", async () => {
+  const { client, run } = await openServer();
+  const stream = await client.watch({ key: "a" });
+  await run("ETCD.BUMP 1000");
+  expect(await stream.next()).toMatchObject({ canceled: true, compact_revision: "1001" });
+});

@@ -13,6 +13,9 @@ export const membershipOf = (context: KernelContext): Membership => ({
   get roster() {
     return context.members.roster;
   },
+  get restoredAt() {
+    return context.members.cluster.restoredAt ?? 0;
+  },
   get isByzantine() {
     return context.isByzantine;
   },

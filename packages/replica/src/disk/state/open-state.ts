@@ -127,8 +127,16 @@ async function encrypt(
 }
 
 export function clusterOf({ genesis, genesisHash }: Pick<StateOptions, "genesis" | "genesisHash">): Cluster {
-  const { level, operators, users } = genesis;
-  return { id: toHex(genesisHash), first: firstEpoch(genesis), operators, users, level, verify: verifySignature };
+  const { level, operators, restoredAt, users } = genesis;
+  return {
+    id: toHex(genesisHash),
+    first: firstEpoch(genesis),
+    operators,
+    users,
+    level,
+    restoredAt,
+    verify: verifySignature,
+  };
 }
 
 export function digestersOf({ fault }: Genesis): { readonly digester: Digester; readonly otherDigester: Digester } {
