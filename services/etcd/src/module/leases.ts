@@ -1,6 +1,17 @@
 // Leases. The end of a lease deletes its keys in one revision.
 //
-// A renewal changes only the record of the lease. Its deadline stays, and moves when it finds that the lease has time left.
+// Time without a quorum must not count against a lease, because its holder cannot renew it then. So leases have their own clock: log
+// time without the pauses of the cluster. The clock has one deadline, its tick. If a tick is late, the cluster has made no commit
+// meanwhile, and the clock stands still for that time.
+//
+// A tick follows after a quarter of the time that the first lease has left. So only a small part of an outage counts, and an idle
+// cluster with long leases makes few commits. Each tick advances the clock, so leases also end in a cluster whose ticks are all late.
+//
+// Records of the kind `etcd`, after the prefix of the store:
+//   c                     the clock, while there is a lease
+//   l lease               a lease
+//   d end lease           the leases in the order of their ends
+//   a lease key           a key that is attached to a lease
 import {
   array,
   type ByteString,
@@ -11,6 +22,7 @@ import {
   integer,
   NO_KEYS,
   type Reply,
+  readU48,
   sized,
   Unpacker,
   u48,
@@ -30,23 +42,31 @@ export const TTL_MAX = 9_000_000_000;
 const LEASE_BYTES_MAX = 4 * 1024 * 1024;
 const BYTES_PER_KEY = 128;
 
-/** If a deadline is later than this, the cluster has not served renewals either. */
-const OUTAGE_MS = 2000;
+/** The shortest time between two ticks. A tick that is later than this shows a pause. */
+const TICK_MS = 250;
 /** During an import, the source ends the leases. */
 const IMPORT_PAUSE_MS = 5000;
+const END_BYTES = 6;
+const EVERY_END = { from: "", to: undefined };
 
 interface Lease {
   readonly id: ByteString;
   /** In seconds. */
-  ttl: number;
-  endsAt: number;
-  /** The time of its deadline. */
-  checkAt: number;
-  /** It has got its time again after an outage, and was not renewed since. */
-  isExtended: boolean;
+  readonly ttl: number;
+  /** On the clock of the leases. */
+  readonly endsAt: number;
   /** Of its keys. */
   bytes: number;
 }
+
+interface Clock {
+  /** Log time minus the time of this clock. */
+  readonly pausedMs: number;
+  /** In log time; 0 if there is no lease. */
+  readonly tickAt: number;
+}
+
+const untilTick = (leftMs: number): number => Math.min(leftMs, Math.max(TICK_MS, Math.floor(leftMs / 4)));
 
 export class Leases {
   readonly #store: Store;
@@ -59,8 +79,7 @@ export class Leases {
     const record = this.#store.records.get(this.#keyOf(id));
     if (record === undefined) return undefined;
     const from = new Unpacker(record);
-    const [ttl, endsAt, checkAt] = [from.varint(), from.u48(), from.u48()];
-    return { id, ttl, endsAt, checkAt, isExtended: from.varint() === 1, bytes: from.u48() };
+    return { id, ttl: from.varint(), endsAt: from.u48(), bytes: from.u48() };
   }
 
   existing(id: ByteString): Lease {
@@ -69,26 +88,45 @@ export class Leases {
     return lease;
   }
 
+  /** In the order of their ends, as in etcd. */
   *ids(): Generator<ByteString> {
-    for (const [id] of entriesOf(this.#store.records, this.#keyOf(""), ALL_KEYS)) yield id;
+    for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) yield key.slice(END_BYTES);
+  }
+
+  msLeft({ endsAt }: Lease): number {
+    return Math.max(0, endsAt + this.#clock.pausedMs - this.#store.context.now);
   }
 
   /** Creates the lease, or changes its times. */
   grant(id: ByteString, ttl: number, secondsLeft: number = ttl): void {
-    const endsAt = this.#store.context.start + 1000 * secondsLeft;
-    const before = this.find(id);
-    if (before !== undefined) this.#store.records.clearDeadline(leaseEnds.name, id, before.checkAt);
-    this.schedule({ id, ttl, endsAt, checkAt: 0, isExtended: false, bytes: before?.bytes ?? 0 }, endsAt);
+    const [{ context, records }, clock, before] = [this.#store, this.#clock, this.find(id)];
+    const endsAt = context.start - clock.pausedMs + 1000 * secondsLeft;
+    if (before !== undefined) records.delete(this.#endOf(before));
+    const lease = { id, ttl, endsAt, bytes: before?.bytes ?? 0 };
+    this.#write(lease);
+    records.put(this.#endOf(lease), "");
+    const tickAt = context.start + untilTick(1000 * secondsLeft);
+    if (clock.tickAt === 0 || tickAt < clock.tickAt) this.#setClock({ ...clock, tickAt });
   }
 
-  renew(lease: Lease): void {
-    this.#write({ ...lease, endsAt: this.#store.context.start + 1000 * lease.ttl, isExtended: false });
-  }
-
-  /** For a lease without a deadline. */
-  schedule(lease: Lease, checkAt: number): void {
-    this.#store.records.setDeadline(leaseEnds.name, lease.id, checkAt);
-    this.#write({ ...lease, checkAt });
+  /** Ends the leases whose time is over, and sets the next tick. Returns the number of deleted keys and leases. */
+  tick(at: number, itemsMax: number): number {
+    const [{ context, state }, clock] = [this.#store, this.#clock];
+    // An import has removed the clock of this deadline.
+    if (clock.tickAt !== at) return 0;
+    const { time } = context;
+    const pausedMs = clock.pausedMs + (time - at > TICK_MS ? time - at : 0);
+    let items = 0;
+    for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) {
+      const leftMs = Math.max(0, readU48(key, 0) + pausedMs - time);
+      const isImporting = state.phase !== "serving";
+      if (leftMs > 0 || items >= itemsMax || isImporting) {
+        this.#setClock({ pausedMs, tickAt: time + (isImporting ? IMPORT_PAUSE_MS : untilTick(leftMs)) });
+        break;
+      }
+      items += 1 + this.revoke(this.existing(key.slice(END_BYTES)));
+    }
+    return items;
   }
 
   /** In order. */
@@ -111,8 +149,8 @@ export class Leases {
   }
 
   /** Returns the number of deleted keys. */
-  revoke({ checkAt, id }: Lease): number {
-    const store = this.#store;
+  revoke(lease: Lease): number {
+    const [store, { id }] = [this.#store, lease];
     let count = 0;
     for (const key of this.keysOf(id)) {
       store.delete(store.find(key)!);
@@ -120,7 +158,9 @@ export class Leases {
       count++;
     }
     store.records.delete(this.#keyOf(id));
-    store.records.clearDeadline(leaseEnds.name, id, checkAt);
+    store.records.delete(this.#endOf(lease));
+    if (this.ids().next().done === true) this.#setClock(undefined);
+    store.endRevision();
     store.save();
     return count;
   }
@@ -138,9 +178,33 @@ export class Leases {
     this.#write(lease);
   }
 
-  #write({ bytes, checkAt, endsAt, id, isExtended, ttl }: Lease): void {
-    const record = varint(ttl) + u48(endsAt) + u48(checkAt) + varint(Number(isExtended)) + u48(bytes);
-    this.#store.records.put(this.#keyOf(id), record);
+  #write({ bytes, endsAt, id, ttl }: Lease): void {
+    this.#store.records.put(this.#keyOf(id), varint(ttl) + u48(endsAt) + u48(bytes));
+  }
+
+  get #clock(): Clock {
+    const record = this.#store.records.get(`${this.#store.prefix}c`);
+    if (record === undefined) return { pausedMs: 0, tickAt: 0 };
+    const from = new Unpacker(record);
+    return { pausedMs: from.u48(), tickAt: from.u48() };
+  }
+
+  #setClock(clock: Clock | undefined): void {
+    const { prefix, records } = this.#store;
+    records.clearDeadline(leaseEnds.name, prefix, this.#clock.tickAt);
+    if (clock === undefined) records.delete(`${prefix}c`);
+    else {
+      records.put(`${prefix}c`, u48(clock.pausedMs) + u48(clock.tickAt));
+      records.setDeadline(leaseEnds.name, prefix, clock.tickAt);
+    }
+  }
+
+  get #ends(): ByteString {
+    return `${this.#store.prefix}d`;
+  }
+
+  #endOf({ endsAt, id }: Lease): ByteString {
+    return this.#ends + u48(endsAt) + id;
   }
 
   #keyOf(id: ByteString): ByteString {
@@ -154,21 +218,7 @@ export class Leases {
 
 export const leaseEnds: DeadlineKind = {
   name: "etcd.lease",
-  run(context, { at, id }, itemsMax) {
-    const [store, { time }] = [new Store(context), context];
-    const leases = new Leases(store);
-    const lease = leases.find(id);
-    // An import has removed the lease of this deadline.
-    if (lease?.checkAt !== at) return undefined;
-    if (store.state.phase !== "serving") leases.schedule(lease, time + IMPORT_PAUSE_MS);
-    else if (lease.endsAt > time) leases.schedule(lease, lease.endsAt);
-    else if (time - lease.endsAt > OUTAGE_MS && !lease.isExtended) {
-      const endsAt = time + 1000 * lease.ttl;
-      leases.schedule({ ...lease, endsAt, isExtended: true }, endsAt);
-    } else if (itemsMax === 0) leases.schedule({ ...lease, isExtended: true }, time);
-    else return { items: leases.revoke(lease) };
-    return undefined;
-  },
+  run: (context, { at }, itemsMax) => ({ items: new Leases(new Store(context)).tick(at, itemsMax) }),
 };
 
 function newId({ random }: CommandContext, leases: Leases): ByteString {
@@ -225,7 +275,7 @@ export const leaseCommands: readonly CommandDefinition[] = [
       words.end();
       if (wantsKeys) leases.check(new Permits(context, "ETCD.LEASE"), id, "read");
       const lease = leases.find(id);
-      const left = lease === undefined ? -1 : Math.max(0, Math.floor((lease.endsAt - context.now) / 1000));
+      const left = lease === undefined ? -1 : Math.floor(leases.msLeft(lease) / 1000);
       const keys = wantsKeys ? Array.from(leases.keysOf(id), bulk) : [];
       return withRevision(store, integer(left), integer(lease?.ttl ?? 0), array(keys));
     },
@@ -235,7 +285,7 @@ export const leaseCommands: readonly CommandDefinition[] = [
     arity: 1,
     flags: ["readonly"],
     keys: NO_KEYS,
-    summary: "Returns the revision and the ids of all leases.",
+    summary: "Returns the revision and the ids of all leases, in the order of their ends.",
     syntax: "ETCD.LEASES",
     examples: [GRANT, { run: "ETCD.LEASES", reply: '1) (integer) 1\n2) 1) "7"' }],
     run(context) {
@@ -263,7 +313,7 @@ export const leaseCommands: readonly CommandDefinition[] = [
         const lease = leases.find(words.lease());
         if (lease === undefined) return 0;
         leases.check(permits, lease.id, "write");
-        leases.renew(lease);
+        leases.grant(lease.id, lease.ttl);
         return lease.ttl;
       });
       return withRevision(store, array(seconds.map(integer)));

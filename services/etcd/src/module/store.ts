@@ -3,8 +3,7 @@
 // Records of the kind `etcd`:
 //   s                     the revisions and the settings
 //   G k key               head: the last change of a key, without its value
-//   G l lease             a lease (leases.ts)
-//   G a lease key         a key that is attached to a lease
+//   G a, c, d, l          see leases.ts
 // Records of the kind `etcd.history`:
 //   G v key position      version: a value, and what the head said of it
 //   G e position          event: the key of a change, in the order of all changes

@@ -1,3 +1,5 @@
+import { scaled } from "@quorate/test-kit";
+import fc from "fast-check";
 import { expect, it } from "vitest";
 import { putsOf } from "../model.ts";
 import { EtcdDriver } from "./driver.ts";
@@ -34,25 +36,70 @@ it("a key that is written without its lease outlasts that lease", () => {
   expect(driver.names).toEqual(["a", "c"]);
 });
 
-it("after an outage, a lease gets its time again, but only once without a renewal", () => {
+function outage(driver: EtcdDriver, ms: number): void {
+  driver.time += ms;
+  driver.commit([]);
+}
+
+it("an outage of any length takes at most a third of the time that a lease has left, and half a second", () => {
+  const [beforeMs, outageMs] = [fc.nat(9000), fc.oneof(fc.nat(12_000), fc.nat(1e9))];
+  fc.assert(
+    fc.property(beforeMs, outageMs, (before, ms) => {
+      const driver = withLease();
+      driver.passDeadlines(before);
+      outage(driver, ms);
+      // The last tick was set when the lease had up to a third more.
+      const [left, lost] = [10_000 - before, Math.ceil((10_000 - before) / 3) + 500];
+      driver.passDeadlines(left - lost);
+      expect(driver.names).toEqual(["a", "b", "c"]);
+      driver.passDeadlines(lost);
+      expect([driver.names, driver.nextDeadline]).toEqual([["c"], undefined]);
+    }),
+    { examples: [[3000, 8000]], numRuns: scaled({ small: 30, all: 300 }) },
+  );
+});
+
+it("a lease that is granted or renewed after an outage has exactly its time", () => {
   const driver = withLease();
-  const outage = (): void => {
-    driver.time += 60_000;
-    driver.commit([]);
-  };
-  outage();
-  driver.must("", "ETCD.RENEW 7");
-  outage();
-  expect(driver.names).toEqual(["a", "b", "c"]);
-  outage();
+  outage(driver, 60_000);
+  driver.must("", "ETCD.RENEW 7", "ETCD.GRANT 2 ID 8", "ETCD.PUT d 1 LEASE 8");
+  expect([driver.cli("ETCD.LEASES"), driver.cli("ETCD.LEASE 7")]).toEqual([
+    '1) (integer) 5\n2) 1) "8"\n   2) "7"',
+    expect.stringContaining("2) (integer) 10\n"),
+  ]);
+  const counts = [1999, 1, 7999, 1].map((ms) => {
+    driver.passDeadlines(ms);
+    return driver.names.length;
+  });
+  expect(counts).toEqual([4, 3, 3, 1]);
+});
+
+it("a lease without renewals ends even if each commit follows an outage", () => {
+  const driver = withLease();
+  for (let count = 0; count < 13; count++) outage(driver, 60_000);
   expect(driver.names).toEqual(["c"]);
+});
+
+it("a lease of a day causes fewer than 50 commits", () => {
+  const driver = new EtcdDriver();
+  driver.must("", "ETCD.GRANT 86400");
+  driver.passDeadlines(86_400_000);
+  expect([driver.machine.index < 50, driver.nextDeadline]).toEqual([true, undefined]);
+});
+
+it("leases that end in one commit have a revision each", () => {
+  const driver = withLease();
+  driver.must("", "ETCD.GRANT 10 ID 8", "ETCD.PUT d 1 LEASE 8");
+  driver.passDeadlines(10_000);
+  expect([driver.names, driver.status("revision")]).toEqual([["c"], 7]);
 });
 
 it("large leases that end at the same time end in different commits", () => {
   const driver = new EtcdDriver({ config: { deadlinesPerCommit: 50 } });
   for (const id of ["1", "2", "3"])
     driver.commit([["ETCD.GRANT", "10", "ID", id], ...putsOf(id, 200, "v", "LEASE", id)]);
-  driver.time += 10_000;
+  driver.passDeadlines(9999);
+  driver.time += 1;
   const left = [1, 2, 3].map(() => {
     driver.commit([]);
     return driver.status("keys");
