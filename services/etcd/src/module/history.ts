@@ -22,7 +22,7 @@ import { Permits } from "./roles.ts";
 import {
   type Change,
   COMPACTION,
-  NO_LEASE,
+  deletedAt,
   openForReads,
   openForWrites,
   RETENTION,
@@ -103,16 +103,7 @@ function eventOf(store: Store, change: Change, form: EventsRequest["form"]): rea
     const { value, version } = store.read(key, place);
     return keyValue(version, value);
   };
-  const deleted = {
-    key,
-    position,
-    version: 0,
-    createRevision: 0,
-    modRevision: revision,
-    lease: NO_LEASE,
-    valueBytes: 0,
-  };
-  const after = isDeletion ? keyValue(deleted, "") : at(position);
+  const after = isDeletion ? keyValue(deletedAt(key, position), "") : at(position);
   if (form !== "PREVIOUS" || replaced === "") return [after, NULL];
   // A transaction can change a key twice. Both events then show the key as it was before the transaction.
   const previous = readU48(replaced, 0) < revision ? replaced : store.find(key, revision - 1)?.position;

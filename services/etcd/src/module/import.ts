@@ -6,7 +6,7 @@ import { errors } from "./errors.ts";
 import { ALL_KEYS } from "./key-range.ts";
 import { Leases, TTL_MAX, TTL_MIN } from "./leases.ts";
 import { Permits } from "./roles.ts";
-import { NO_LEASE, positionOf, REVISION_MAX, Store } from "./store.ts";
+import { NO_LEASE, REVISION_MAX, Store } from "./store.ts";
 import { Words } from "./words.ts";
 
 function begin(store: Store, revision: number): Reply {
@@ -42,9 +42,7 @@ const STEPS = {
       const { key, lease, modRevision, version } = fields;
       const fits = store.state.phase === "copying" && version > 0 && modRevision <= store.state.revision;
       if (!fits || store.find(key) !== undefined) throw errors.importOrder();
-      store.write({ ...fields, position: positionOf(modRevision, 0), valueBytes: value.length }, value);
-      store.state.keyCount++;
-      store.context.access.audit("etcd.put", key);
+      store.copy(fields, value);
       attach(leases, key, NO_LEASE, lease);
     }
   },
@@ -60,7 +58,7 @@ const STEPS = {
       }
       const before = store.find(key);
       if (numbers.version > 0) store.put(key, value, lease, numbers);
-      else if (before !== undefined) store.delete(before);
+      else if (before !== undefined) store.delete(key);
       else throw errors.importOrder();
       attach(leases, key, before?.lease ?? NO_LEASE, numbers.version > 0 ? lease : NO_LEASE);
     }

@@ -160,7 +160,7 @@ class Execution {
     for (const found of store.scan(range)) {
       if (found.version === 0) continue;
       if (wantsPrevious) previous.push(keyValue(found, store.valueOf(found)));
-      store.delete(found);
+      store.delete(found.key);
       this.#leases.move(found.key, found.lease, NO_LEASE);
       count++;
     }

@@ -153,7 +153,7 @@ export class Leases {
     const [store, { id }] = [this.#store, lease];
     let count = 0;
     for (const key of this.keysOf(id)) {
-      store.delete(store.find(key)!);
+      store.delete(key);
       store.records.delete(this.#attachedTo(id) + key);
       count++;
     }

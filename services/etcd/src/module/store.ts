@@ -2,14 +2,18 @@
 //
 // Records of the kind `etcd`:
 //   s                     the revisions and the settings
-//   G k key               head: the last change of a key, without its value
+//   G k key               head: the last change of a key, without its value, and links to earlier changes
 //   G a, c, d, l          see leases.ts
 // Records of the kind `etcd.history`:
-//   G v key position      version: a value, and what the head said of it
-//   G e position          event: the key of a change, in the order of all changes
+//   G v position          version: a value, and what the head said of it
+//   G e position          event: the key of a change, and links to earlier changes of that key
 //
 // A position is a revision, and the number of a change in it. G is the generation, which changes when an import begins.
-// A deletion has a version only after its key was created again. Until then, the head says all about it.
+//
+// Versions and events are in the order of their positions. So a write appends them, and does not rewrite a page of its key. They are
+// separate, so that a scan of the events reads no value. The links between the changes of a key form a skip list: each change is
+// on level 0, each eighth on level 1, and so on. A read at an old revision follows at most eight links of each level, and only
+// those to changes after that revision. So it needs no event below the floor.
 import {
   afterPrefix,
   type ByteString,
@@ -52,6 +56,8 @@ const CLUSTER_CHARACTERS = 16;
 export const COLLECTED_STEPS = 16;
 
 const PAGE = 256;
+const POSITION_BYTES = 9;
+const CHANGES_PER_LINK = 8;
 /** To remove so many bytes of values counts as the removal of one more event. */
 const BYTES_PER_ITEM = 8192;
 
@@ -67,6 +73,14 @@ export interface Version {
   readonly valueBytes: number;
 }
 
+interface Head {
+  readonly last: Version;
+  /** The number of changes of the key. */
+  readonly count: number;
+  /** The positions of the newest change of each level. */
+  readonly links: ByteString;
+}
+
 export interface Change {
   readonly key: ByteString;
   readonly revision: number;
@@ -76,6 +90,8 @@ export interface Change {
   /** The position of the version that it replaces; empty if it creates the key. */
   readonly replaced: ByteString;
   readonly replacedBytes: number;
+  /** The positions of the previous change on each level of this one. */
+  readonly links: ByteString;
 }
 
 /** `copying`: an import has written a part of the keys. `following`: it has all keys, and writes the changes of its source. */
@@ -160,7 +176,8 @@ export class Store {
   /** The key at a revision; undefined if it does not exist then. */
   find(key: ByteString, revision: number = this.state.revision): Version | undefined {
     const head = this.#head(key);
-    return head && this.#at(head, revision);
+    const found = head && this.#at(head, revision);
+    return found?.version === 0 ? undefined : found;
   }
 
   /** The keys of a range at a revision, in order. A key that exists only at other revisions has the version 0. */
@@ -170,8 +187,8 @@ export class Store {
       if (found !== undefined) yield found;
     } else if (!isEmpty(range)) {
       for (const [key, record] of entriesOf(this.records, `${this.prefix}k`, range)) {
-        const head = unpackVersion(key, new Unpacker(record));
-        yield this.#at(head, revision) ?? { ...head, version: 0, valueBytes: 0 };
+        const head = unpackHead(key, record);
+        yield this.#at(head, revision) ?? deletedAt(key, head.last.position);
       }
     }
   }
@@ -182,14 +199,14 @@ export class Store {
 
   /** The version that a put has written at this position. */
   read(key: ByteString, position: ByteString): { readonly version: Version; readonly value: ByteString } {
-    const from = new Unpacker(this.#history.get(this.#versionsOf(key) + position)!);
+    const from = new Unpacker(this.#history.get(`${this.prefix}v${position}`)!);
     return { version: unpackVersion(key, from), value: from.rest() };
   }
 
-  /** The newest version of a key before a revision, which can be a deletion. Compaction may have removed older ones. */
+  /** The newest version of a key before a revision, which can be a deletion. `revision` must not be below the floor. */
   before(key: ByteString, revision: number): Version | undefined {
     const head = this.#head(key);
-    return head === undefined || head.modRevision < revision ? head : this.#olderVersion(key, revision);
+    return head && this.#at(head, revision - 1);
   }
 
   /** The changes from a position to the end of a revision. `revision` must not be below the floor. */
@@ -207,32 +224,33 @@ export class Store {
     imported?: Pick<Version, "createRevision" | "version">,
   ): Version | undefined {
     const head = this.#head(key);
-    if (head?.version === 0) this.#history.put(this.#versionsOf(key) + head.position, packVersion(head));
-    const before = head?.version === 0 ? undefined : head;
-    const position = this.#addChange(key, false, before);
+    const before = head?.last.version === 0 ? undefined : head?.last;
+    const position = this.#nextPosition();
     const { revision } = this.state;
     const createRevision = imported?.createRevision ?? before?.createRevision ?? revision;
     const version = imported?.version ?? (before?.version ?? 0) + 1;
-    this.write(
-      { key, position, version, createRevision, modRevision: revision, lease, valueBytes: value.length },
-      value,
-    );
-    if (before === undefined) this.state.keyCount++;
+    const after = { key, position, version, createRevision, modRevision: revision, lease, valueBytes: value.length };
+    this.#history.put(`${this.prefix}v${position}`, packVersion(after) + value);
+    this.#addChange(head, after);
+    this.context.access.audit("etcd.put", key);
     return before;
   }
 
-  /** Writes a head and its version, without an event. */
-  write(version: Version, value: ByteString): void {
-    const packed = packVersion(version);
-    this.records.put(`${this.prefix}k${version.key}`, packed);
-    this.#history.put(this.#versionsOf(version.key) + version.position, packed + value);
+  /** Writes a key of an import, without an event. */
+  copy(fields: Omit<Version, "position" | "valueBytes">, value: ByteString): void {
+    // The keys of one revision need different positions.
+    const position = positionOf(fields.modRevision, this.state.keyCount++ % 2 ** 24);
+    if (this.#history.get(`${this.prefix}v${position}`) !== undefined) throw errors.importOrder();
+    const last = { ...fields, position, valueBytes: value.length };
+    this.#history.put(`${this.prefix}v${position}`, packVersion(last) + value);
+    this.records.put(`${this.prefix}k${last.key}`, packHead({ last, count: 1, links: position }));
+    this.context.access.audit("etcd.put", last.key);
   }
 
-  /** `before` is the present version of the key. */
-  delete(before: Version): void {
-    const position = this.#addChange(before.key, true, before);
-    this.records.put(`${this.prefix}k${before.key}`, sized(position) + varint(0));
-    this.state.keyCount--;
+  /** The key must exist. */
+  delete(key: ByteString): void {
+    this.#addChange(this.#head(key), deletedAt(key, this.#nextPosition()));
+    this.context.access.audit("etcd.delete", key);
   }
 
   /** The next change begins a new revision. */
@@ -257,9 +275,8 @@ export class Store {
       state.oldest = revision;
       if (items >= itemsMax) return items;
       this.#history.delete(`${this.prefix}e${position}`);
-      if (replaced !== "") this.#history.delete(this.#versionsOf(key) + replaced);
-      if (isDeletion && this.#head(key)?.position === position) this.records.delete(`${this.prefix}k${key}`);
-      else if (isDeletion) this.#history.delete(this.#versionsOf(key) + position);
+      if (replaced !== "") this.#history.delete(`${this.prefix}v${replaced}`);
+      if (isDeletion && this.#head(key)?.last.position === position) this.records.delete(`${this.prefix}k${key}`);
       items += 1 + Math.floor(replacedBytes / BYTES_PER_ITEM);
     }
     state.oldest = state.floor;
@@ -290,33 +307,47 @@ export class Store {
     this.records.setDeadline(COMPACTION, u48(this.state.compacted), this.context.start + COMPACTION_DELAY_MS);
   }
 
-  #addChange(key: ByteString, isDeletion: boolean, before: Version | undefined): ByteString {
+  #nextPosition(): ByteString {
     if (this.#changes === 0) this.state.revision++;
-    const position = positionOf(this.state.revision, this.#changes++);
-    const record = varint(Number(isDeletion)) + sized(before?.position ?? "") + varint(before?.valueBytes ?? 0) + key;
-    this.#history.put(`${this.prefix}e${position}`, record);
-    this.context.access.audit(isDeletion ? "etcd.delete" : "etcd.put", key);
-    return position;
+    return positionOf(this.state.revision, this.#changes++);
   }
 
-  #head(key: ByteString): Version | undefined {
+  /** Writes the event and the head. */
+  #addChange(head: Head | undefined, after: Version): void {
+    const [{ key, position }, { count = 0, last, links = "" } = {}] = [after, head];
+    const [exists, existed] = [after.version > 0, last !== undefined && last.version > 0];
+    let own = position;
+    for (let rest = count + 1; rest % CHANGES_PER_LINK === 0; rest /= CHANGES_PER_LINK) own += position;
+    const facts = varint(Number(exists) + 2 * Number(existed)) + varint(last?.valueBytes ?? 0);
+    this.#history.put(`${this.prefix}e${position}`, facts + sized(links.slice(0, own.length)) + key);
+    const next = { last: after, count: count + 1, links: own + links.slice(own.length) };
+    this.records.put(`${this.prefix}k${key}`, packHead(next));
+    this.state.keyCount += Number(exists) - Number(existed);
+  }
+
+  #head(key: ByteString): Head | undefined {
     const record = this.records.get(`${this.prefix}k${key}`);
-    return record === undefined ? undefined : unpackVersion(key, new Unpacker(record));
+    return record === undefined ? undefined : unpackHead(key, record);
   }
 
-  #at(head: Version, revision: number): Version | undefined {
-    const found = head.modRevision <= revision ? head : this.#olderVersion(head.key, revision + 1);
-    return found?.version === 0 ? undefined : found;
+  /** The last change up to a revision, which can be a deletion. */
+  #at(head: Head, revision: number): Version | undefined {
+    const next = this.#firstChangeAfter(head, revision);
+    if (next === undefined) return head.last;
+    const { key, links, replaced } = next;
+    if (replaced !== "") return this.read(key, replaced).version;
+    return links === "" ? undefined : deletedAt(key, links.slice(0, POSITION_BYTES));
   }
 
-  #olderVersion(key: ByteString, revision: number): Version | undefined {
-    const from = this.#versionsOf(key);
-    const [entry] = this.#history.range({ from, to: from + u48(revision), reverse: true, limit: 1 });
-    return entry && unpackVersion(key, new Unpacker(entry[1]));
-  }
-
-  #versionsOf(key: ByteString): ByteString {
-    return `${this.prefix}v${sized(key)}`;
+  #firstChangeAfter(head: Head, revision: number): Change | undefined {
+    let found: Change | undefined;
+    for (let { links } = head; links !== "" && readU48(links, 0) > revision; { links } = found) {
+      let at = links.length - POSITION_BYTES;
+      while (readU48(links, at) <= revision) at -= POSITION_BYTES;
+      const position = links.slice(at, at + POSITION_BYTES);
+      found = unpackChange(position, this.#history.get(`${this.prefix}e${position}`)!);
+    }
+    return found;
   }
 }
 
@@ -346,7 +377,7 @@ export function* entriesOf(records: HostRecords, prefix: ByteString, range: KeyR
 }
 
 /** A command has too few steps for 2^24 changes. */
-export const positionOf = (revision: number, number: number): ByteString => u48(revision) + u48(number).slice(3);
+const positionOf = (revision: number, number: number): ByteString => u48(revision) + u48(number).slice(3);
 
 /**
  * Clients may have seen later revisions of the old cluster, or of an earlier restore of any of its backups. Their caches are valid
@@ -391,22 +422,37 @@ const unpackState = (from: Unpacker): State => ({
   phase: PHASES[from.varint()]!,
 });
 
+export function deletedAt(key: ByteString, position: ByteString): Version {
+  const modRevision = readU48(position, 0);
+  return { key, position, version: 0, createRevision: 0, modRevision, lease: NO_LEASE, valueBytes: 0 };
+}
+
 function packVersion({ createRevision, lease, position, valueBytes, version }: Version): ByteString {
   const start = sized(position) + varint(version);
   return version === 0 ? start : start + varint(createRevision) + sized(lease) + varint(valueBytes);
 }
 
 function unpackVersion(key: ByteString, from: Unpacker): Version {
-  const position = from.sized();
-  const [modRevision, version] = [readU48(position, 0), from.varint()];
-  if (version === 0) return { key, position, version, createRevision: 0, modRevision, lease: NO_LEASE, valueBytes: 0 };
+  const [position, version] = [from.sized(), from.varint()];
+  if (version === 0) return deletedAt(key, position);
   const [createRevision, lease, valueBytes] = [from.varint(), from.sized(), from.varint()];
-  return { key, position, version, createRevision, modRevision, lease, valueBytes };
+  return { key, position, version, createRevision, modRevision: readU48(position, 0), lease, valueBytes };
+}
+
+/** The first link is the position of the version. */
+const packHead = ({ count, last, links }: Head): ByteString =>
+  packVersion(last) + varint(count) + links.slice(POSITION_BYTES);
+
+function unpackHead(key: ByteString, record: ByteString): Head {
+  const from = new Unpacker(record);
+  const last = unpackVersion(key, from);
+  return { last, count: from.varint(), links: last.position + from.rest() };
 }
 
 function unpackChange(position: ByteString, record: ByteString): Change {
   const from = new Unpacker(record);
-  const [isDeletion, replaced, replacedBytes] = [from.varint() === 1, from.sized(), from.varint()];
+  const [kind, replacedBytes, links] = [from.varint(), from.varint(), from.sized()];
+  const [isDeletion, replaced] = [kind % 2 === 0, kind < 2 ? "" : links.slice(0, POSITION_BYTES)];
   const [revision, number] = [readU48(position, 0), readU48(position, 3) % 2 ** 24];
-  return { key: from.rest(), revision, number, position, isDeletion, replaced, replacedBytes };
+  return { key: from.rest(), revision, number, position, isDeletion, replaced, replacedBytes, links };
 }

@@ -70,6 +70,37 @@ it("reads, events and histories equal a model at each kept revision, and a compa
   );
 });
 
+it("a key with many versions and deletions has each of them at its revision, within 1,000 steps", () => {
+  const driver = new EtcdDriver({ config: { stepsPerQuery: 1000 } });
+  const count = scaled({ small: 5000, all: 40_000, long: 1_000_000 });
+  const isDeletion = (revision: number): boolean => revision % 7 === 0;
+  const commandOf = (revision: number) =>
+    isDeletion(revision) ? ["ETCD.DELETE", "a"] : ["ETCD.PUT", "a", `${revision}`];
+  for (let first = 2; first < count; first += 1000)
+    driver.commit(Array.from({ length: 1000 }, (_, at) => commandOf(first + at)));
+  const check = (min: number): void =>
+    fc.assert(
+      fc.property(fc.integer({ min, max: count }), (revision) => {
+        const values = driver.keys("a", "REVISION", revision).map(({ value }) => value);
+        expect(values).toEqual(isDeletion(revision) ? [] : [`${revision}`]);
+      }),
+      { examples: [[min], [4096], [4097]], numRuns: 200 },
+    );
+  check(2);
+  driver.must("", "ETCD.COMPACT 3000");
+  driver.passDeadlines(5000);
+  check(3000);
+});
+
+it("puts add their history behind all earlier records of its two kinds", () => {
+  const driver = new EtcdDriver();
+  driver.commit(putsOf("k", 100));
+  const before = driver.recordsOf("etcd.history");
+  driver.commit(putsOf("k", 100));
+  const after = driver.recordsOf("etcd.history");
+  expect([after.length, ...after.slice(0, 100), ...after.slice(200, 300)]).toEqual([400, ...before]);
+});
+
 it("a transaction that puts a key and then deletes it gives two events, both with the key as it was before", () => {
   const driver = new EtcdDriver();
   driver.run("ETCD.PUT", "b", "old");

@@ -70,6 +70,13 @@ it("an import refuses the reads of a part and all writes, and its leases do not 
   expect([driver.names, driver.status("revision")]).toEqual([["c"], 53]);
 });
 
+it("imported keys of one revision keep their own values", () => {
+  const driver = new EtcdDriver();
+  driver.must("", "ETCD.IMPORT BEGIN 50", "ETCD.IMPORT KEYS 1 a x 3 9 2 0 b y 9 9 1 0", "ETCD.IMPORT END 1");
+  driver.must("", "ETCD.PUT a z");
+  expect(driver.keys("a", "END", "c", "REVISION", 50).map(({ value }) => value)).toEqual(["x", "y"]);
+});
+
 it("a new import discards an unfinished one and refuses its late steps, but never replaces keys that serve", () => {
   const driver = new EtcdDriver();
   driver.must("", "ETCD.IMPORT BEGIN 50", "ETCD.IMPORT KEYS 1 a x 3 9 2 7", "ETCD.IMPORT BEGIN 20");
