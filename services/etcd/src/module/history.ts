@@ -68,7 +68,7 @@ interface EventsRequest {
   readonly first: number;
   readonly skipped: number;
   readonly last: number;
-  readonly form: "KEYSONLY" | "PREVIOUS" | undefined;
+  readonly form: "KEYSONLY" | "PREVIOUS" | "SEEK" | undefined;
 }
 
 /** The position after the page, and its events. */
@@ -76,6 +76,7 @@ function pageOf(store: Store, { first, form, last, range, skipped }: EventsReque
   const { meter } = store.context;
   const events: Reply[] = [];
   let [scanned, bytes] = [0, 0];
+  if (form === "SEEK") return [store.seek(range, first), 0, events];
   if (last < first) return [first, skipped, events];
   for (const change of store.changes(first, skipped, last)) {
     const fill = Math.max(scanned++ / PAGE_CHANGES, bytes / PAGE_BYTES);
@@ -165,8 +166,8 @@ export const historyCommands: readonly CommandDefinition[] = [
     flags: ["readonly"],
     keys: NO_KEYS,
     summary:
-      "Reads a page of the changes of a key or a range. Returns the revision, the revision of the last compaction, the values of FROM and SKIP for the next page, and the events; null if they are gone. An event has the key after the change, with the version 0 if it was deleted, and with PREVIOUS the key before. With KEYSONLY, it has only the name and the revision.",
-    syntax: "ETCD.EVENTS key [END end] [FROM revision [SKIP changes]] [TO revision] [PREVIOUS | KEYSONLY]",
+      "Reads a page of the changes of a key or a range. Returns the revision, the revision of the last compaction, the values of FROM and SKIP for the next page, and the events; null if they are gone. An event has the key after the change, with the version 0 if it was deleted, and with PREVIOUS the key before. With KEYSONLY, it has only the name and the revision. SEEK returns no events, and passes over revisions in which a few keys have not changed.",
+    syntax: "ETCD.EVENTS key [END end] [FROM revision [SKIP changes]] [TO revision] [PREVIOUS | KEYSONLY | SEEK]",
     examples: [
       PUT_EXAMPLE,
       {
@@ -182,7 +183,7 @@ export const historyCommands: readonly CommandDefinition[] = [
       const first = words.takes("FROM") ? words.integer() : revision + 1;
       const skipped = words.takes("SKIP") ? words.integer() : 0;
       const last = Math.min(revision, words.takes("TO") ? words.integer() : revision);
-      const form = words.isDone ? undefined : words.oneOf(["PREVIOUS", "KEYSONLY"]);
+      const form = words.isDone ? undefined : words.oneOf(["PREVIOUS", "KEYSONLY", "SEEK"]);
       words.end();
       if (first < 0 || skipped < 0 || skipped >= 2 ** 24) throw syntaxError();
       new Permits(context, "ETCD.EVENTS").check(range, "read");

@@ -56,6 +56,7 @@ const CLUSTER_CHARACTERS = 16;
 export const COLLECTED_STEPS = 16;
 
 const PAGE = 256;
+const SOUGHT_KEYS_MAX = 64;
 const POSITION_BYTES = 9;
 const CHANGES_PER_LINK = 8;
 /** To remove so many bytes of values counts as the removal of one more event. */
@@ -207,6 +208,17 @@ export class Store {
   before(key: ByteString, revision: number): Version | undefined {
     const head = this.#head(key);
     return head && this.#at(head, revision - 1);
+  }
+
+  /** A revision before which a range has no change from `first` on. The heads of a few keys show that without a scan of the events. */
+  seek(range: KeyRange, first: number): number {
+    let [next, count] = [Math.max(first, this.state.revision + 1), 0];
+    if (first > this.state.revision || isEmpty(range)) return next;
+    for (const [key, record] of entriesOf(this.records, `${this.prefix}k`, range)) {
+      if (++count > SOUGHT_KEYS_MAX) return first;
+      next = Math.min(next, this.#firstChangeAfter(unpackHead(key, record), first - 1)?.revision ?? next);
+    }
+    return next;
   }
 
   /** The changes from a position to the end of a revision. `revision` must not be below the floor. */

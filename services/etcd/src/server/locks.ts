@@ -44,7 +44,7 @@ async function findFirst({ caller }: Context, name: Uint8Array, ...order: readon
 /** The events of the next revisions from `start` on that have some; undefined if the history no longer has them. */
 async function nextEvents(context: Context, range: KeyRange, start: number): Promise<WatchEvent[] | undefined> {
   const { call, caller, server } = context;
-  const opening = await caller.run(openingWords(range), "stale");
+  const opening = await caller.run(openingWords(range, start), "stale");
   const events: WatchEvent[] = [];
   let close = (): void => {};
   const arrived = new Promise<WatchEvent[] | undefined>((resolve, reject) => {

@@ -135,7 +135,7 @@ export class ClientStream implements Sink<Uint8Array> {
     const { call, caller } = this.#context;
     for (;;) {
       try {
-        return await caller.run(openingWords(range), start === 0 ? "newest" : "stale");
+        return await caller.run(openingWords(range, start), start === 0 ? "newest" : "stale");
       } catch (error) {
         if (!(error instanceof Status)) throw error;
         if (error.code !== CODES.UNAVAILABLE && error.code !== CODES.EXHAUSTED) return error;

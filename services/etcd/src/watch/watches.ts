@@ -3,12 +3,15 @@
 // A watch is a position in the history, and has no queue. After each commit, a scan reads the names of the changed keys, and marks
 // the watches that they concern. A marked watch reads its events with the permissions of its user, when its client has room.
 //
+// A watch that begins in the past joins a scan that is behind. Scans merge when they meet, so the watches that resume after a failover
+// share one pass over the history. A watch may always move to a scan at an earlier position: it ignores marks below its own position.
+//
 // Guarantees:
 // - A watch gets each event of its range once, in order, or ends with a reason.
 // - The events of one revision arrive together.
 // - After progress to a revision, a watch gets no event up to that revision, and has had none above it.
 import type { ByteString, Reply } from "@quorate/machine";
-import { type KeyRange, UNBOUNDED } from "../module/key-range.ts";
+import { ALL_KEYS, type KeyRange, UNBOUNDED } from "../module/key-range.ts";
 import { itemsIn, type KeyValue, keyValueIn, numberIn, textIn } from "../replies.ts";
 import { WatchIndex } from "./watch-index.ts";
 
@@ -51,18 +54,23 @@ export interface WatchOptions {
   readonly omitsDeletions?: boolean;
 }
 
-/** The words of a read whose reply `add` needs. A linearizable read makes the watch begin after all acknowledged writes. */
-export const openingWords = ({ from, to }: KeyRange): readonly ByteString[] => [
+const eventsWords = ({ from, to }: KeyRange): readonly ByteString[] => [
   "ETCD.EVENTS",
   from,
   // A range that is not empty never ends at the lowest key.
   ...["END", to ?? UNBOUNDED],
 ];
 
+/** The words of a read whose reply `add` needs. A linearizable read makes a watch without `start` begin after all acknowledged writes. */
+export const openingWords = (range: KeyRange, start = 0): readonly ByteString[] => [
+  ...eventsWords(range),
+  ...(start > 0 ? ["FROM", String(start), "SEEK"] : []),
+];
+
 export interface WatchStream {
   readonly size: number;
   has(id: string): boolean;
-  /** `opening` is the reply to `openingWords`. */
+  /** `opening` is the reply to `openingWords` with the range and the start of the watch. */
   add(id: string, options: WatchOptions, opening: Reply): void;
   /** Returns false if there is no such watch. */
   remove(id: string): boolean;
@@ -72,12 +80,18 @@ export interface WatchStream {
   close(): void;
 }
 
-interface Watch extends WatchOptions {
+interface Position {
+  next: number;
+  /** The number of changes of that revision before the position. */
+  skipped: number;
+}
+
+/** Its position is that of the first change that it may lack. */
+interface Watch extends WatchOptions, Position {
   readonly id: string;
   readonly stream: Stream;
-  /** The position of the first change that it may lack. */
-  next: number;
-  skipped: number;
+  readonly group: Group;
+  scan: Scan;
   /** If it is marked: the last revision that may have events for it. */
   last: number;
   /** The versions before this revision were compacted when the watch began. */
@@ -94,13 +108,18 @@ interface Stream {
   wantsProgress: boolean;
 }
 
-/** The watches of the cluster's store, or of a tenant's. */
-interface Scan {
-  readonly tenant: number;
+/** Its position is that of the first change that has marked none of its watches yet. */
+interface Scan extends Position {
   readonly index: WatchIndex<Watch>;
-  /** The position of the first change that has marked no watch yet. */
-  next: number;
-  skipped: number;
+}
+
+/** The watches of the cluster's store, or of a tenant's. */
+interface Group {
+  readonly tenant: number;
+  /** It follows the commits. */
+  readonly live: Scan;
+  /** In the order of their positions. Each has a watch. */
+  behind: Scan[];
 }
 
 /** A reply of ETCD.EVENTS. */
@@ -115,20 +134,32 @@ interface Read<Events> {
 
 /** Many clients watch the same keys, and the scan marks them together. */
 const SHARED_PAGES_MAX = 16;
+const SCANS_BEHIND_MAX = 16;
+/**
+ * A scan that is behind waits until the marked watches have read their events: a watch reads all changes between its first and
+ * its last mark by itself. On a busy server, the scan gets one of this many steps.
+ */
+const STEPS_PER_PAGE_BEHIND = 512;
+
+const compare = (one: Position, other: Position): number => one.next - other.next || one.skipped - other.skipped;
+const newScan = (next: number): Scan => ({ index: new WatchIndex(), next, skipped: 0 });
 
 export class Watches {
   readonly #read: ReadState;
   /** Called if `step` has work. */
   readonly #onWork: () => void;
-  readonly #scans = new Map<number, Scan>();
+  readonly #groups = new Map<number, Group>();
   readonly #streams = new Set<Stream>();
-  /** Both take turns. */
-  readonly #dueScans = new Set<Scan>();
+  /** The groups whose live scan has work, those whose other scans have, and the streams that have. Each take turns. */
+  readonly #dueScans = new Set<Group>();
+  readonly #dueBehind = new Set<Group>();
   readonly #dueStreams = new Set<Stream>();
   /** Streams whose last read has failed for a passing reason. */
   readonly #stalled = new Set<Stream>();
   /** Since the last commit. An empty list stands for a page without events. */
   readonly #pages = new Map<string, Read<readonly unknown[]>>();
+  #steps = 0;
+  #pagesBehind = 0;
 
   constructor(read: ReadState, onWork: () => void) {
     this.#read = read;
@@ -138,8 +169,11 @@ export class Watches {
   /** Each watch, with the number of revisions that it has not been sent. */
   *list(): Generator<{ readonly sink: Sink<unknown>; readonly range: KeyRange; readonly lag: number }> {
     for (const { marked, sink, watches } of this.#streams) {
-      for (const watch of watches.values())
-        yield { sink, range: watch.range, lag: marked.has(watch) ? watch.last - watch.next + 1 : 0 };
+      for (const watch of watches.values()) {
+        const { group, last, next, range, scan } = watch;
+        const unscanned = Math.max(0, group.live.next - Math.max(scan.next, next));
+        yield { sink, range, lag: (marked.has(watch) ? last - next + 1 : 0) + unscanned };
+      }
     }
   }
 
@@ -152,7 +186,11 @@ export class Watches {
       },
       has: (id) => stream.watches.has(id),
       add: (id, options, opening) => this.#add(stream, id, options, readIn(opening)),
-      remove: (id) => this.#remove(stream.watches.get(id)),
+      remove: (id) => {
+        // The progress may have waited for this watch.
+        if (stream.wantsProgress) this.#makeDue(stream);
+        return this.#remove(stream.watches.get(id));
+      },
       requestProgress: () => {
         stream.wantsProgress = true;
         this.#makeDue(stream);
@@ -167,9 +205,12 @@ export class Watches {
 
   /** Call it after each commit, and from time to time, for reads that have failed. */
   changed(): void {
-    if (this.#scans.size === 0) return;
+    if (this.#groups.size === 0) return;
     this.#pages.clear();
-    for (const scan of this.#scans.values()) this.#dueScans.add(scan);
+    for (const group of this.#groups.values()) {
+      this.#dueScans.add(group);
+      if (group.behind.length > 0) this.#dueBehind.add(group);
+    }
     for (const stream of this.#stalled) this.#dueStreams.add(stream);
     this.#stalled.clear();
     this.#onWork();
@@ -180,73 +221,109 @@ export class Watches {
     for (const { sink, watches } of this.#streams) {
       for (const watch of watches.values()) {
         if (watch.wantsProgress === true && watch.isIdle && !sink.isCongested && this.#isCurrent(watch))
-          sink.progress(watch.id, this.#scanOf(watch).next - 1);
+          sink.progress(watch.id, watch.scan.next - 1);
         watch.isIdle = true;
       }
     }
   }
 
-  /** Reads at most two pages. Returns whether work is left. */
+  /** Reads at most three pages. Returns whether work is left. */
   step(): boolean {
-    const [scan] = this.#dueScans;
-    if (scan !== undefined && this.#dueScans.delete(scan)) this.#scanPage(scan);
+    const [group] = this.#dueScans;
+    if (group !== undefined && this.#dueScans.delete(group) && this.#scanPage(group, group.live) === "more")
+      this.#dueScans.add(group);
     const [stream] = this.#dueStreams;
     if (stream !== undefined && this.#dueStreams.delete(stream) && !stream.sink.isCongested) this.#serve(stream);
-    const hasWork = this.#dueScans.size + this.#dueStreams.size > 0;
+    if (this.#dueStreams.size === 0 || ++this.#steps % STEPS_PER_PAGE_BEHIND === 0) this.#catchUp();
+    const hasWork = this.#dueScans.size + this.#dueBehind.size + this.#dueStreams.size > 0;
     if (!hasWork) this.#pages.clear();
     return hasWork;
   }
 
-  #add(stream: Stream, id: string, options: WatchOptions, { compacted, revision }: Read<unknown>): void {
+  #add(stream: Stream, id: string, options: WatchOptions, { compacted, next, revision }: Read<unknown>): void {
     const { sink } = stream;
-    const next = options.start || revision + 1;
     if (!this.#streams.has(stream)) return;
-    if (next < compacted) {
+    if ((options.start || next) < compacted) {
       sink.ended(id, { compacted });
       return;
     }
     const { tenant } = sink;
-    const scan = this.#scans.get(tenant) ?? { tenant, index: new WatchIndex(), next: revision + 1, skipped: 0 };
-    const watch: Watch = { ...options, id, stream, next, skipped: 0, last: 0, compacted, isIdle: true };
-    this.#scans.set(tenant, scan);
+    const group = this.#groups.get(tenant) ?? { tenant, live: newScan(revision + 1), behind: [] };
+    const scan = this.#scanFrom(group, { next, skipped: 0 });
+    const watch: Watch = { ...options, id, stream, group, scan, next, skipped: 0, last: 0, compacted, isIdle: true };
+    this.#groups.set(tenant, group);
     scan.index.add(watch);
     stream.watches.set(id, watch);
-    this.#mark(watch, next, scan.skipped > 0 ? scan.next : scan.next - 1);
     // Commits may have followed the opening read.
-    this.#dueScans.add(scan);
+    this.#dueScans.add(group);
     this.#onWork();
+  }
+
+  /** Returns a scan that has not passed the position. */
+  #scanFrom(group: Group, position: Position): Scan {
+    const { behind, live } = group;
+    if (compare(live, position) <= 0) return live;
+    this.#dueBehind.add(group);
+    const at = behind.findLastIndex((scan) => compare(scan, position) <= 0);
+    const [nearest, isFull] = [behind[at], behind.length === SCANS_BEHIND_MAX];
+    if (nearest !== undefined && (isFull || compare(nearest, position) === 0)) return nearest;
+    if (isFull) return Object.assign(behind[0]!, position);
+    behind.splice(at + 1, 0, newScan(position.next));
+    return behind[at + 1]!;
   }
 
   #remove(watch: Watch | undefined): boolean {
     if (watch === undefined) return false;
-    const [{ stream }, scan] = [watch, this.#scanOf(watch)];
+    const { group, scan, stream } = watch;
     if (watch.skipped > 0) stream.sink.discard();
     stream.watches.delete(watch.id);
     stream.marked.delete(watch);
     scan.index.delete(watch);
-    if (scan.index.isEmpty && this.#scans.delete(scan.tenant)) this.#dueScans.delete(scan);
+    if (scan.index.isEmpty) group.behind = group.behind.filter((other) => other !== scan);
+    if (group.live.index.isEmpty && group.behind.length === 0 && this.#groups.delete(group.tenant))
+      this.#dueScans.delete(group);
     return true;
   }
 
-  #scanOf({ stream }: Watch): Scan {
-    return this.#scans.get(stream.sink.tenant)!;
+  /** The earliest scan collects the others on its way. The latest one has each fourth page, so that it need not wait for that. */
+  #catchUp(): void {
+    const [group] = this.#dueBehind;
+    if (group === undefined) return;
+    this.#dueBehind.delete(group);
+    const scan = group.behind.at(this.#pagesBehind++ % 4 === 0 ? -1 : 0);
+    if (scan === undefined || this.#scanPage(group, scan) === "failed") return;
+    if (compare(scan, group.live) >= 0) this.#merge(group, scan, group.live);
+    if (group.behind.length > 0) this.#dueBehind.add(group);
   }
 
-  #scanPage(scan: Scan): void {
-    const words = [...openingWords({ from: UNBOUNDED, to: undefined }), ...positionWords(scan), "KEYSONLY"];
-    const reply = this.#read(words, "", scan.tenant);
-    if (reply?.kind !== "array") return;
-    const { events, next, revision, skipped } = readIn(reply);
+  #merge(group: Group, from: Scan, to: Scan): void {
+    for (const watch of from.index.all()) {
+      watch.scan = to;
+      to.index.add(watch);
+      if (watch.stream.wantsProgress) this.#makeDue(watch.stream);
+    }
+    group.behind = group.behind.filter((scan) => scan !== from);
+  }
+
+  #scanPage(group: Group, scan: Scan): "failed" | "more" | "done" {
+    const words = [...eventsWords(ALL_KEYS), ...positionWords(scan), "KEYSONLY"];
+    const reply = this.#read(words, "", group.tenant);
+    if (reply?.kind !== "array") return "failed";
+    const { events, revision, ...read } = readIn(reply);
+    // A replica that has lost its state is behind its own scans.
+    if (revision < scan.next) return scan === group.live ? "done" : "failed";
     if (events === undefined) {
-      // A snapshot or an import has replaced the state. Each watch finds out itself that it has missed events.
+      // A compaction, a snapshot or an import has removed the events. Each watch finds out itself whether it has missed some.
       for (const watch of scan.index.all()) this.#mark(watch, scan.next, revision);
       [scan.next, scan.skipped] = [revision + 1, 0];
-      return;
+      return "done";
     }
+    const isPassed = (other: Scan): boolean => other !== scan && compare(scan, other) <= 0 && compare(other, read) <= 0;
+    for (const other of group.behind.filter(isPassed)) this.#merge(group, other, scan);
     const changes = events.map(itemsIn).map(([key, changed]) => [textIn(key), numberIn(changed)] as const);
     scan.index.match(changes, (watch, first, last) => this.#mark(watch, first, last));
-    [scan.next, scan.skipped] = [next, skipped];
-    if (next <= revision) this.#dueScans.add(scan);
+    [scan.next, scan.skipped] = [read.next, read.skipped];
+    return read.next <= revision ? "more" : "done";
   }
 
   /** The watch has no events between its position and `first`, unless it is marked already. */
@@ -302,7 +379,7 @@ export class Watches {
     const isAtCompaction = watch.next === watch.compacted;
     const last = String(isAtCompaction ? watch.next : watch.last);
     const form = wantsPrevious === true && !isAtCompaction ? ["PREVIOUS"] : [];
-    const words = [...openingWords(watch.range), ...positionWords(watch), "TO", last, ...form];
+    const words = [...eventsWords(watch.range), ...positionWords(watch), "TO", last, ...form];
     const name = JSON.stringify([sink.format, sink.user, sink.tenant, omitsPuts, omitsDeletions, words]);
     const shared = this.#pages.get(name);
     if (shared !== undefined) return shared;
@@ -320,23 +397,27 @@ export class Watches {
   }
 
   #answerProgress(stream: Stream): void {
-    const [first] = stream.watches.values();
-    const scan = first && this.#scanOf(first);
-    const areCurrent = scan !== undefined && [...stream.watches.values()].every((watch) => this.#isCurrent(watch));
+    const watches = [...stream.watches.values()];
+    const group = watches[0]?.group;
     // As in etcd, a stream without watches, or with a watch that begins in the future, gets no answer.
-    stream.wantsProgress = !areCurrent && scan !== undefined && this.#dueScans.has(scan);
-    if (areCurrent) stream.sink.progress(undefined, scan.next - 1);
-    else if (stream.wantsProgress) this.#makeDue(stream);
+    stream.wantsProgress = false;
+    if (group === undefined) return;
+    if (watches.every((watch) => this.#isCurrent(watch))) stream.sink.progress(undefined, group.live.next - 1);
+    else if (watches.some(({ scan }) => scan !== group.live)) stream.wantsProgress = true;
+    else if (this.#dueScans.has(group)) {
+      stream.wantsProgress = true;
+      this.#makeDue(stream);
+    }
   }
 
-  /** Whether the watch has all its events before the position of the scan, and none after it. */
+  /** Whether the watch has all its events before the position of the live scan, and none after it. */
   #isCurrent(watch: Watch): boolean {
-    const { next } = this.#scanOf(watch);
-    return !watch.stream.marked.has(watch) && watch.next <= next && watch.start < next;
+    const { live } = watch.group;
+    return watch.scan === live && !watch.stream.marked.has(watch) && watch.next <= live.next && watch.start < live.next;
   }
 }
 
-const positionWords = ({ next, skipped }: Scan | Watch): readonly ByteString[] => [
+const positionWords = ({ next, skipped }: Position): readonly ByteString[] => [
   ...["FROM", String(next)],
   ...["SKIP", String(skipped)],
 ];

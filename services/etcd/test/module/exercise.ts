@@ -103,7 +103,7 @@ export function watches(context: ExerciseContext, host: WorkloadHost, canary: Ca
     const stream = server.watches.open(sinkOf(own, state));
     for (const [id, story] of own.entries()) {
       if (story.compacted !== undefined) continue;
-      const [{ next: start, range }, opening] = [story, server.read(openingWords(story.range), "", 0)!];
+      const [{ next: start, range }, opening] = [story, server.read(openingWords(story.range, story.next), "", 0)!];
       if (start > 0) counts["watch resumed"]++;
       else story.start = story.next = numberIn(itemsIn(opening)[0]) + 1;
       stream.add(String(id), { range, start, wantsPrevious: true, wantsProgress: true }, opening);
@@ -168,7 +168,9 @@ export function watches(context: ExerciseContext, host: WorkloadHost, canary: Ca
       const own: Story[] = [];
       while (isRunning()) {
         if (own.filter(({ compacted }) => compacted === undefined).length < 3) {
-          const start = client.rng.chance(0.5) ? 0 : Math.max(1, revision + 2 - client.rng.integer(8));
+          const start = client.rng.chance(0.5)
+            ? 0
+            : Math.max(1, revision + 2 - client.rng.integer(client.rng.pick([8, 8, 60])));
           stories.push(own[own.push({ range: client.rng.pick(RANGES), start, next: start, deliveries: [] }) - 1]!);
         }
         yield* follow(client, own, false);
