@@ -15,7 +15,7 @@
 //   npm run bench -- evm               transactions beside EthereumJS, and the time of a step in the slowest contracts
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
 //   npm run bench -- etcd              the etcd API beside etcd: rates, and the pause after a kill, five runs; needs Go
-//   npm run bench -- etcd-large        the longest write beside a long list, a large revocation and a compaction, five runs
+//   npm run bench -- etcd-large        the longest write beside a long list, a revocation, a deletion and a compaction, five runs
 //   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
 //   npm run bench -- files             small synced files in JuiceFS beside a Redis server, three runs
 //   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)

@@ -20,6 +20,7 @@ const LARGE_WORK = {
   none: "none",
   list: `list ${LIST_KEYS.toLocaleString("en")} keys of 1 KiB`,
   revoke: "revoke a lease with 10,000 keys",
+  delete: "delete a prefix with 120,000 keys",
   compact: `compact ${REVISIONS.toLocaleString("en")} revisions`,
 };
 

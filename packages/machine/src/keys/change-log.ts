@@ -38,7 +38,7 @@ const CHANGE_VALUES = 6;
 /** Buffers the changes of the current commit until `seal`. */
 export class ChangeLog {
   /** Called for each change, which its exception undoes. */
-  observer: ((event: string, name: ByteString, database: number) => void) | undefined = undefined;
+  observer: ((event: string, name: ByteString, database: number, user?: string) => void) | undefined = undefined;
   readonly #batch: Batch;
   readonly #budget: Budget;
   readonly #config: MachineConfig;
@@ -53,9 +53,9 @@ export class ChangeLog {
   }
 
   /** For a key that a module keeps in its records: tells the observer, and adds no entry. Databases 0 to 15 share such keys, as 0. */
-  report(event: string, key: ByteString): void {
+  report(event: string, key: ByteString, user?: string): void {
     const database = tenantOf(this.#meta.database);
-    this.observer?.(event, nameOfKey(database, key), database);
+    this.observer?.(event, nameOfKey(database, key), database, user);
   }
 
   /** Adds a change and returns its revision. */

@@ -46,8 +46,8 @@ export class ContextAccess implements Access {
     return permitsKey(this.#context, command, key, access);
   }
 
-  audit(event: string, key: ByteString): void {
-    this.#context.log.report(event, key);
+  audit(event: string, key: ByteString, user?: string): void {
+    this.#context.log.report(event, key, user);
   }
 
   isApprovedBy(panel: ByteString): boolean {

@@ -143,8 +143,8 @@ export interface Access {
   permits(command: KnownCommand, words?: Arguments): boolean;
   /** Whether the key patterns of the user give a command this access. Use it if the module keeps keys of clients in records. */
   permitsKey(command: KnownCommand, key: ByteString, access: KeyAccess): boolean;
-  /** Gives a change of such a key to the audit log. */
-  audit(event: string, key: ByteString): void;
+  /** Gives a change of such a key to the audit log. `user` is that of an earlier command whose work the change completes. */
+  audit(event: string, key: ByteString, user?: string): void;
   /** Whether the command was attached to a vote that this panel has approved, with its least threshold or more. */
   isApprovedBy(panel: ByteString): boolean;
   /** Returns the permissions that the stored work of an owner has now; undefined if it has all. */

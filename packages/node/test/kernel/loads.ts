@@ -99,6 +99,13 @@ const WRITTEN: Readonly<Record<string, Load>> = {
       world.as("root", "USER.DROP gone");
     },
   },
+  "etcd.deletion": {
+    arm(world, user, count) {
+      // The first 256 keys of a deletion need no deadline.
+      const puts = Array.from({ length: 256 + count }, () => ["ETCD.PUT", `gone${world.newName()}`, "v"]);
+      world.all(user, [...puts, ["ETCD.DELETE", "gone", "END", "gonf", "LAZY"]]);
+    },
+  },
   "etcd.token": { arm: (world, user, count) => world.many("root", count, (name) => ["ARM.TOKEN", user, name]) },
   "ledger.block": { isOutsideTenants: true, arm: (world, user) => park(world, user, 0, true) },
   "ledger.stake": {

@@ -26,7 +26,8 @@ const WORDS = {
   usersChanged: "INVALID etcdserver: revision of auth store is old",
 
   keyTooLong: "INVALID a key or the name of a role has more than {0} bytes; use a shorter one",
-  leaseFull: "EXHAUSTED the keys of a lease may have {0} bytes together, with {1} more for each; use another lease",
+  tooManyDeletions: "OVERLOADED {0} large deletions are pending; the command was not applied; send it again later",
+  unknownDeletion: "UNAVAILABLE the number of keys of this deletion is not known; only recent large deletions have one",
   tooManyRoles: "EXHAUSTED at most {0} roles may exist, with {1} permissions each, and a user may have {2}; remove one",
   notReadOnly: "INVALID ETCD.TXN_RO runs only RANGE and TXN; use ETCD.TXN",
   invalidSlice: "INVALID SLICE needs the order of keys, and no bounds of revisions; omit it",

@@ -15,13 +15,15 @@ import {
   U48_MAX,
   u48,
 } from "@quorate/machine";
-import { ALL_KEYS, contains, type KeyRange, rangeOf } from "./key-range.ts";
+import { ALL_KEYS, contains, type KeyRange, rangeOf, UNBOUNDED } from "./key-range.ts";
 import { keyValue } from "./kv.ts";
 import { PUT_EXAMPLE, printedColor } from "./kv-commands.ts";
 import { Permits } from "./roles.ts";
 import {
+  CHANGES_MAX,
   type Change,
   COMPACTION,
+  DELETION,
   deletedAt,
   openForReads,
   openForWrites,
@@ -43,10 +45,21 @@ export const compactions: DeadlineKind = {
   run(context, { id }, itemsMax) {
     const store = new Store(context);
     const { state } = store;
-    state.floor = Math.max(state.floor, Math.min(readU48(id, 0), state.compacted));
+    state.floor = Math.max(state.floor, store.withoutPending(Math.min(readU48(id, 0), state.compacted)));
     const items = store.removeGarbage(itemsMax);
     // All compactions share the deadline for the rest.
     if (store.hasGarbage) store.records.setDeadline(COMPACTION, u48(0), context.time);
+    store.save();
+    return { items };
+  },
+};
+
+export const deletions: DeadlineKind = {
+  name: DELETION,
+  run(context, _, itemsMax) {
+    const store = new Store(context);
+    const items = store.continueDeletion(itemsMax);
+    if (store.state.deletions.length > 0) store.records.setDeadline(DELETION, "", context.time);
     store.save();
     return { items };
   },
@@ -72,11 +85,16 @@ interface EventsRequest {
 }
 
 /** The position after the page, and its events. */
-function pageOf(store: Store, { first, form, last, range, skipped }: EventsRequest): [number, number, Reply[]] {
+function pageOf(store: Store, request: EventsRequest): [number, number, Reply[]] {
+  const { first, form, range, skipped } = request;
   const { meter } = store.context;
   const events: Reply[] = [];
   let [scanned, bytes] = [0, 0];
   if (form === "SEEK") return [store.seek(range, first), 0, events];
+  const pending = store.pendingIn(range, first);
+  if (pending?.revision === first && form === "KEYSONLY" && first <= request.last)
+    return [first + 1, 0, [array([bulk(pending.range.from), integer(first), bulk(pending.range.to ?? UNBOUNDED)])]];
+  const last = Math.min(request.last, (pending?.revision ?? Infinity) - 1);
   if (last < first) return [first, skipped, events];
   for (const change of store.changes(first, skipped, last)) {
     const fill = Math.max(scanned++ / PAGE_CHANGES, bytes / PAGE_BYTES);
@@ -119,6 +137,26 @@ function openForCompaction(context: CommandContext, command: string): Store {
 const UPDATE = { run: "ETCD.PUT color blue", reply: "1) (integer) 3\n2) (nil)" };
 
 export const historyCommands: readonly CommandDefinition[] = [
+  {
+    name: "ETCD.DELETED",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: NO_KEYS,
+    summary:
+      "Returns the number of keys of an `ETCD.DELETE` with LAZY that has not returned that number; null while the deletion is pending. The store knows the last 256 such deletions.",
+    syntax: "ETCD.DELETED revision",
+    examples: [
+      {
+        run: "ETCD.DELETED 2",
+        reply:
+          "(error) UNAVAILABLE the number of keys of this deletion is not known; only recent large deletions have one",
+      },
+    ],
+    run(context, args) {
+      const count = openForReads(context).deletedCount(new Words(args).integer());
+      return count === undefined ? NULL : integer(count);
+    },
+  },
   {
     name: "ETCD.BUMP",
     arity: 2,
@@ -166,7 +204,7 @@ export const historyCommands: readonly CommandDefinition[] = [
     flags: ["readonly"],
     keys: NO_KEYS,
     summary:
-      "Reads a page of the changes of a key or a range. Returns the revision, the revision of the last compaction, the values of FROM and SKIP for the next page, and the events; null if they are gone. An event has the key after the change, with the version 0 if it was deleted, and with PREVIOUS the key before. With KEYSONLY, it has only the name and the revision. SEEK returns no events, and passes over revisions in which a few keys have not changed.",
+      "Reads a page of the changes of a key or a range. Returns the revision, the revision of the last compaction, the values of FROM and SKIP for the next page, and the events; null if they are gone. An event has the key after the change, with the version 0 if it was deleted, and with PREVIOUS the key before. With KEYSONLY, it has only the name and the revision. A page ends before a large deletion that is pending; with KEYSONLY, that deletion is one event with the end of its range as a third item. SEEK returns no events, and passes over revisions in which a few keys have not changed.",
     syntax: "ETCD.EVENTS key [END end] [FROM revision [SKIP changes]] [TO revision] [PREVIOUS | KEYSONLY | SEEK]",
     examples: [
       PUT_EXAMPLE,
@@ -185,7 +223,7 @@ export const historyCommands: readonly CommandDefinition[] = [
       const last = Math.min(revision, words.takes("TO") ? words.integer() : revision);
       const form = words.isDone ? undefined : words.oneOf(["PREVIOUS", "KEYSONLY", "SEEK"]);
       words.end();
-      if (first < 0 || skipped < 0 || skipped >= 2 ** 24) throw syntaxError();
+      if (first < 0 || skipped < 0 || skipped >= CHANGES_MAX) throw syntaxError();
       new Permits(context, "ETCD.EVENTS").check(range, "read");
       const [next, number, events] =
         first < floor ? [first, skipped, undefined] : pageOf(store, { range, first, skipped, last, form });
@@ -250,7 +288,7 @@ export const historyCommands: readonly CommandDefinition[] = [
     flags: ["readonly", "fast"],
     keys: NO_KEYS,
     summary:
-      "Describes the store: its revision, that of the last compaction, whether the space of that compaction is free, the revisions and the seconds of `ETCD.RETAIN`, the number of keys, the bytes of keys and leases, the bytes of all values and events, and the phase of an import.",
+      "Describes the store: its revision, that of the last compaction, whether the space of that compaction is free, the revisions and the seconds of `ETCD.RETAIN`, the number of keys including those that pending deletions have not reached, the bytes of keys and leases, the bytes of all values and events, and the phase of an import.",
     syntax: "ETCD.STATUS",
     examples: [
       {
@@ -263,9 +301,9 @@ export const historyCommands: readonly CommandDefinition[] = [
       },
     ],
     run(context) {
-      const { bytes, hasGarbage, state } = new Store(context);
-      const { compacted, floor, keyCount: keys, retained, retainedMs, revision } = state;
-      const compacting = Number(hasGarbage || floor < compacted);
+      const { bytes, state } = new Store(context);
+      const { compacted, keyCount: keys, oldest, retained, retainedMs, revision } = state;
+      const compacting = Number(oldest < compacted);
       const sizes = { "key-bytes": bytes.current, "history-bytes": bytes.history };
       const retention = { retained, "retained-seconds": retainedMs / 1000 };
       const numbers = Object.entries({ revision, compacted, compacting, ...retention, keys, ...sizes });

@@ -30,9 +30,8 @@ function readKey(words: Words) {
 }
 
 /** The times of a lease follow at the end of the import. */
-function attach(leases: Leases, key: string, from: string, to: string): void {
-  if (to !== NO_LEASE && leases.find(to) === undefined) leases.grant(to, TTL_MIN);
-  leases.move(key, from, to);
+function ensureLease(leases: Leases, id: string): void {
+  if (id !== NO_LEASE && leases.find(id) === undefined) leases.grant(id, TTL_MIN);
 }
 
 const STEPS = {
@@ -43,7 +42,7 @@ const STEPS = {
       const fits = store.state.phase === "copying" && version > 0 && modRevision <= store.state.revision;
       if (!fits || store.find(key) !== undefined) throw errors.importOrder();
       store.copy(fields, value);
-      attach(leases, key, NO_LEASE, lease);
+      ensureLease(leases, lease);
     }
   },
   EVENTS(store, words, leases) {
@@ -56,11 +55,10 @@ const STEPS = {
         store.endRevision();
         state.revision = modRevision - 1;
       }
-      const before = store.find(key);
       if (numbers.version > 0) store.put(key, value, lease, numbers);
-      else if (before !== undefined) store.delete(key);
+      else if (store.find(key) !== undefined) store.delete(key);
       else throw errors.importOrder();
-      attach(leases, key, before?.lease ?? NO_LEASE, numbers.version > 0 ? lease : NO_LEASE);
+      if (numbers.version > 0) ensureLease(leases, lease);
     }
   },
   LEASES(_, words, leases) {

@@ -1,6 +1,6 @@
 // The module of the etcd service. Its keys are records, apart from the keys of Redis, because they need an order and a history.
 import type { Module } from "@quorate/machine";
-import { compactions, historyCommands, retentions } from "./history.ts";
+import { compactions, deletions, historyCommands, retentions } from "./history.ts";
 import { importCommand } from "./import.ts";
 import { kvCommands } from "./kv-commands.ts";
 import { leaseCommands, leaseEnds } from "./leases.ts";
@@ -26,6 +26,6 @@ export const etcdModule: Module = {
       commands: commands.toSorted((one, other) => (one.name < other.name ? -1 : 1)),
     },
   ],
-  deadlines: [compactions, leaseEnds, retentions, tokenEnds],
+  deadlines: [compactions, deletions, leaseEnds, retentions, tokenEnds],
   records: [GRANTS, TOKENS],
 };

@@ -48,3 +48,6 @@ export function isCovered(wanted: KeyRange, sorted: readonly KeyRange[]): boolea
   }
   return false;
 }
+
+export const overlaps = (one: KeyRange, other: KeyRange): boolean =>
+  contains(one, other.from) || contains(other, one.from);

@@ -23,11 +23,11 @@ export const kvCommands: readonly CommandDefinition[] = [
     flags: ["write", "changes-no-keys"],
     keys: NO_KEYS,
     summary:
-      "Deletes a key, or the keys from it to before `end`. The end `\\x00` means all further keys. Returns the revision, the number of deleted keys, and with PREVIOUS those keys.",
-    syntax: "ETCD.DELETE key [END end] [PREVIOUS]",
+      "Deletes a key, or the keys from it to before `end`. The end `\\x00` means all further keys. Returns the revision, the number of deleted keys, and with PREVIOUS those keys. With LAZY, the command does little work for any number of keys: they are gone at once, but later commits write their events. The number is then null, and `ETCD.DELETED` returns it.",
+    syntax: "ETCD.DELETE key [END end] [PREVIOUS | LAZY]",
     examples: [PUT_EXAMPLE, { run: "ETCD.DELETE a END z", reply: "1) (integer) 3\n2) (integer) 1\n3) (empty array)" }],
     onlyRemoves: () => true,
-    run: (context, args) => runRequest(context, "ETCD.DELETE", parseDelete(new Words(args))),
+    run: (context, args) => runRequest(context, "ETCD.DELETE", parseDelete(new Words(args), true)),
   },
   {
     name: "ETCD.PUT",

@@ -148,20 +148,23 @@ class Execution {
     const kept = keepsValue || keepsLease ? store.find(key)! : MISSING;
     const lease = keepsLease ? kept.lease : request.lease;
     const before = store.put(key, keepsValue ? store.valueOf(kept) : request.value, lease);
-    this.#leases.move(key, before?.lease ?? NO_LEASE, lease);
     this.#puts++;
     return this.#reply(wantsPrevious && before !== undefined ? keyValue(before, store.valueOf(before)) : NULL);
   }
 
-  #delete({ range, wantsPrevious }: DeleteRequest): Reply {
+  #delete({ isLazy, range, wantsPrevious }: DeleteRequest): Reply {
     const store = this.#store;
+    if (isLazy) {
+      const { deletions } = store.state;
+      const count = store.deleteLazily(range);
+      return this.#reply(store.state.deletions === deletions ? integer(count) : NULL, array([]));
+    }
     const previous: Reply[] = [];
     let count = 0;
     for (const found of store.scan(range)) {
       if (found.version === 0) continue;
       if (wantsPrevious) previous.push(keyValue(found, store.valueOf(found)));
       store.delete(found.key);
-      this.#leases.move(found.key, found.lease, NO_LEASE);
       count++;
     }
     return this.#reply(integer(count), array(previous));

@@ -11,7 +11,6 @@
 //   c                     the clock, while there is a lease
 //   l lease               a lease
 //   d end lease           the leases in the order of their ends
-//   a lease key           a key that is attached to a lease
 import {
   array,
   type ByteString,
@@ -23,7 +22,6 @@ import {
   NO_KEYS,
   type Reply,
   readU48,
-  sized,
   Unpacker,
   u48,
   varint,
@@ -38,10 +36,6 @@ import { Words } from "./words.ts";
 export const TTL_MIN = 2;
 export const TTL_MAX = 9_000_000_000;
 
-/** One deadline deletes all keys of a lease, so their size has a limit. It allows 10,000 keys of 290 bytes. */
-const LEASE_BYTES_MAX = 4 * 1024 * 1024;
-const BYTES_PER_KEY = 128;
-
 /** The shortest time between two ticks. A tick that is later than this shows a pause. */
 const TICK_MS = 250;
 /** During an import, the source ends the leases. */
@@ -55,8 +49,6 @@ interface Lease {
   readonly ttl: number;
   /** On the clock of the leases. */
   readonly endsAt: number;
-  /** Of its keys. */
-  bytes: number;
 }
 
 interface Clock {
@@ -79,7 +71,7 @@ export class Leases {
     const record = this.#store.records.get(this.#keyOf(id));
     if (record === undefined) return undefined;
     const from = new Unpacker(record);
-    return { id, ttl: from.varint(), endsAt: from.u48(), bytes: from.u48() };
+    return { id, ttl: from.varint(), endsAt: from.u48() };
   }
 
   existing(id: ByteString): Lease {
@@ -102,8 +94,8 @@ export class Leases {
     const [{ context, records }, clock, before] = [this.#store, this.#clock, this.find(id)];
     const endsAt = context.start - clock.pausedMs + 1000 * secondsLeft;
     if (before !== undefined) records.delete(this.#endOf(before));
-    const lease = { id, ttl, endsAt, bytes: before?.bytes ?? 0 };
-    this.#write(lease);
+    const lease = { id, ttl, endsAt };
+    records.put(this.#keyOf(id), varint(ttl) + u48(endsAt));
     records.put(this.#endOf(lease), "");
     const tickAt = context.start + untilTick(1000 * secondsLeft);
     if (clock.tickAt === 0 || tickAt < clock.tickAt) this.#setClock({ ...clock, tickAt });
@@ -120,7 +112,7 @@ export class Leases {
     for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) {
       const leftMs = Math.max(0, readU48(key, 0) + pausedMs - time);
       const isImporting = state.phase !== "serving";
-      if (leftMs > 0 || items >= itemsMax || isImporting) {
+      if (leftMs > 0 || items >= itemsMax || isImporting || this.#store.isBusy) {
         this.#setClock({ pausedMs, tickAt: time + (isImporting ? IMPORT_PAUSE_MS : untilTick(leftMs)) });
         break;
       }
@@ -129,34 +121,10 @@ export class Leases {
     return items;
   }
 
-  /** In order. */
-  *keysOf(id: ByteString): Generator<ByteString> {
-    for (const [key] of entriesOf(this.#store.records, this.#attachedTo(id), ALL_KEYS)) yield key;
-  }
-
-  /** Moves a key between leases, which exist or are `NO_LEASE`. */
-  move(key: ByteString, from: ByteString, to: ByteString): void {
-    if (from === to) return;
-    const { records } = this.#store;
-    if (from !== NO_LEASE) {
-      records.delete(this.#attachedTo(from) + key);
-      this.#count(from, -BYTES_PER_KEY - key.length);
-    }
-    if (to !== NO_LEASE) {
-      records.put(this.#attachedTo(to) + key, "");
-      this.#count(to, BYTES_PER_KEY + key.length);
-    }
-  }
-
-  /** Returns the number of deleted keys. */
+  /** Returns the number of keys whose events it has written. */
   revoke(lease: Lease): number {
     const [store, { id }] = [this.#store, lease];
-    let count = 0;
-    for (const key of this.keysOf(id)) {
-      store.delete(key);
-      store.records.delete(this.#attachedTo(id) + key);
-      count++;
-    }
+    const count = store.deleteLazily(ALL_KEYS, id);
     store.records.delete(this.#keyOf(id));
     store.records.delete(this.#endOf(lease));
     if (this.ids().next().done === true) this.#setClock(undefined);
@@ -168,18 +136,7 @@ export class Leases {
   /** Using a lease affects all its keys. */
   check(permits: Permits, id: ByteString, access: "read" | "write"): void {
     if (id === NO_LEASE || permits.hasAll(access)) return;
-    for (const key of this.keysOf(id)) permits.check(rangeOf(key), access);
-  }
-
-  #count(id: ByteString, bytes: number): void {
-    const lease = this.existing(id);
-    lease.bytes += bytes;
-    if (lease.bytes > LEASE_BYTES_MAX) throw errors.leaseFull(LEASE_BYTES_MAX, BYTES_PER_KEY);
-    this.#write(lease);
-  }
-
-  #write({ bytes, endsAt, id, ttl }: Lease): void {
-    this.#store.records.put(this.#keyOf(id), varint(ttl) + u48(endsAt) + u48(bytes));
+    for (const key of this.#store.keysOf(id)) permits.check(rangeOf(key), access);
   }
 
   get #clock(): Clock {
@@ -209,10 +166,6 @@ export class Leases {
 
   #keyOf(id: ByteString): ByteString {
     return `${this.#store.prefix}l${id}`;
-  }
-
-  #attachedTo(id: ByteString): ByteString {
-    return `${this.#store.prefix}a${sized(id)}`;
   }
 }
 
@@ -276,7 +229,7 @@ export const leaseCommands: readonly CommandDefinition[] = [
       if (wantsKeys) leases.check(new Permits(context, "ETCD.LEASE"), id, "read");
       const lease = leases.find(id);
       const left = lease === undefined ? -1 : Math.floor(leases.msLeft(lease) / 1000);
-      const keys = wantsKeys ? Array.from(leases.keysOf(id), bulk) : [];
+      const keys = wantsKeys ? Array.from(store.keysOf(id), bulk) : [];
       return withRevision(store, integer(left), integer(lease?.ttl ?? 0), array(keys));
     },
   },

@@ -45,6 +45,7 @@ export interface DeleteRequest {
   readonly kind: "DELETE";
   readonly range: KeyRange;
   readonly wantsPrevious: boolean;
+  readonly isLazy: boolean;
 }
 
 export interface Comparison {
@@ -124,10 +125,12 @@ export function parsePut(words: Words): PutRequest {
   return request;
 }
 
-export function parseDelete(words: Words): DeleteRequest {
-  const request = { kind: "DELETE", range: words.range(), wantsPrevious: words.takes("PREVIOUS") } as const;
+/** A transaction cannot be lazy: the events of its later operations would follow an unknown number of events. */
+export function parseDelete(words: Words, mayBeLazy = false): DeleteRequest {
+  const [range, wantsPrevious] = [words.range(), words.takes("PREVIOUS")];
+  const isLazy = mayBeLazy && !wantsPrevious && words.takes("LAZY");
   words.end();
-  return request;
+  return { kind: "DELETE", range, wantsPrevious, isLazy };
 }
 
 export function parseTxn(words: Words, operationsMax: number = OPERATIONS_MAX): TxnRequest {

@@ -3,7 +3,9 @@
 // Records of the kind `etcd`:
 //   s                     the revisions and the settings
 //   G k key               head: the last change of a key, without its value, and links to earlier changes
-//   G a, c, d, l          see leases.ts
+//   G a lease key         a key that is attached to a lease
+//   G c, d, l             see leases.ts
+//   G f                   the revisions and the numbers of keys of the last large deletions of ranges
 // Records of the kind `etcd.history`:
 //   G v position          version: a value, and what the head said of it
 //   G e position          event: the key of a change, and links to earlier changes of that key
@@ -27,13 +29,15 @@ import {
   u48,
   varint,
 } from "@quorate/machine";
+import { type Deletion, packDeletions, unpackDeletions } from "./deletions.ts";
 import { errors } from "./errors.ts";
-import { isEmpty, isOneKey, type KeyRange } from "./key-range.ts";
+import { ALL_KEYS, contains, isEmpty, isOneKey, type KeyRange, overlaps } from "./key-range.ts";
 
 const CURRENT: RecordKind = { name: "etcd", isForTenants: true };
 const HISTORY: RecordKind = { name: "etcd.history", isForTenants: true };
 
 export const COMPACTION = "etcd.compaction";
+export const DELETION = "etcd.deletion";
 export const RETENTION = "etcd.retention";
 /** Watches that were open before a compaction have so long to read the events that it removes. */
 const COMPACTION_DELAY_MS = 1000;
@@ -55,9 +59,16 @@ const CLUSTER_CHARACTERS = 16;
 /** For each key that a command keeps in memory until it has its reply. */
 export const COLLECTED_STEPS = 16;
 
+/** Of one revision. No store has so many keys. */
+export const CHANGES_MAX: number = 2 ** 32;
+
 const PAGE = 256;
+/** A deletion writes the events of this many keys in its command, and in each later commit. That takes about 10 ms. */
+const KEYS_PER_STEP = 256;
+const PENDING_MAX = 8;
+const FINISHED_MAX = 256;
 const SOUGHT_KEYS_MAX = 64;
-const POSITION_BYTES = 9;
+const POSITION_BYTES = 10;
 const CHANGES_PER_LINK = 8;
 /** To remove so many bytes of values counts as the removal of one more event. */
 const BYTES_PER_ITEM = 8192;
@@ -106,7 +117,10 @@ interface State {
   floor: number;
   /** Compaction has removed the events below this revision. It continues here, so that it passes no unflushed deletions. */
   oldest: number;
+  /** It includes the keys that a pending deletion has not reached. */
   keyCount: number;
+  /** The pending ones, in the order of their revisions. */
+  deletions: readonly Deletion[];
   /** The store compacts itself, and keeps so many revisions, or those of so much time; 0: no such limit. */
   retained: number;
   retainedMs: number;
@@ -155,11 +169,26 @@ export class Store {
 
   /** Events below the floor may still exist. */
   get hasGarbage(): boolean {
-    return this.state.oldest < this.state.floor;
+    return this.state.oldest < this.withoutPending(this.state.floor);
+  }
+
+  /** Whether a large deletion would be refused. */
+  get isBusy(): boolean {
+    return this.state.deletions.length >= PENDING_MAX;
   }
 
   get bytes(): { readonly current: number; readonly history: number } {
     return { current: this.records.usageOf(0).bytes, history: this.#history.usageOf(0).bytes };
+  }
+
+  /** Lowers a revision to that of the first pending deletion. */
+  withoutPending(revision: number): number {
+    return Math.min(revision, this.state.deletions[0]?.revision ?? revision);
+  }
+
+  /** The first pending deletion from a revision on that may have events in a range. */
+  pendingIn(range: KeyRange, first: number): Deletion | undefined {
+    return this.state.deletions.find((each) => each.revision >= first && overlaps(each.range, range));
   }
 
   save(): void {
@@ -194,6 +223,12 @@ export class Store {
     }
   }
 
+  /** The keys of a lease, in order. */
+  *keysOf(lease: ByteString): Generator<ByteString> {
+    for (const key of this.#candidates(ALL_KEYS, lease))
+      if (this.state.deletions.length === 0 || this.find(key) !== undefined) yield key;
+  }
+
   valueOf({ key, position }: Version): ByteString {
     return this.read(key, position).value;
   }
@@ -212,7 +247,7 @@ export class Store {
 
   /** A revision before which a range has no change from `first` on. The heads of a few keys show that without a scan of the events. */
   seek(range: KeyRange, first: number): number {
-    let [next, count] = [Math.max(first, this.state.revision + 1), 0];
+    let [next, count] = [this.pendingIn(range, first)?.revision ?? Math.max(first, this.state.revision + 1), 0];
     if (first > this.state.revision || isEmpty(range)) return next;
     for (const [key, record] of entriesOf(this.records, `${this.prefix}k`, range)) {
       if (++count > SOUGHT_KEYS_MAX) return first;
@@ -235,6 +270,7 @@ export class Store {
     lease: ByteString,
     imported?: Pick<Version, "createRevision" | "version">,
   ): Version | undefined {
+    this.#completeDeletion(key);
     const head = this.#head(key);
     const before = head?.last.version === 0 ? undefined : head?.last;
     const position = this.#nextPosition();
@@ -251,11 +287,11 @@ export class Store {
   /** Writes a key of an import, without an event. */
   copy(fields: Omit<Version, "position" | "valueBytes">, value: ByteString): void {
     // The keys of one revision need different positions.
-    const position = positionOf(fields.modRevision, this.state.keyCount++ % 2 ** 24);
-    if (this.#history.get(`${this.prefix}v${position}`) !== undefined) throw errors.importOrder();
+    const position = positionOf(fields.modRevision, this.state.keyCount++);
     const last = { ...fields, position, valueBytes: value.length };
     this.#history.put(`${this.prefix}v${position}`, packVersion(last) + value);
     this.records.put(`${this.prefix}k${last.key}`, packHead({ last, count: 1, links: position }));
+    this.#moveKey(last.key, NO_LEASE, last.lease);
     this.context.access.audit("etcd.put", last.key);
   }
 
@@ -263,6 +299,55 @@ export class Store {
   delete(key: ByteString): void {
     this.#addChange(this.#head(key), deletedAt(key, this.#nextPosition()));
     this.context.access.audit("etcd.delete", key);
+  }
+
+  /**
+   * Deletes the keys of a range, or those that have a lease, as the last change of the revision. Returns the number of keys that have
+   * their events; with further ones, the deletion is pending.
+   */
+  deleteLazily(range: KeyRange, lease: ByteString = NO_LEASE): number {
+    let [count, seen] = [0, 0];
+    for (const key of this.#candidates(range, lease)) {
+      // Only a deletion that has found a key gets a revision.
+      if (seen++ >= KEYS_PER_STEP && count > 0) {
+        this.#postpone(lease === NO_LEASE ? range : this.#spanOf(lease), lease, key, count);
+        break;
+      }
+      if (this.find(key) === undefined) continue;
+      this.delete(key);
+      count++;
+    }
+    return count;
+  }
+
+  /** Writes events of the first pending deletion. Returns the work, which is `itemsMax` at most. */
+  continueDeletion(itemsMax: number): number {
+    const [deletion, ...later] = this.state.deletions;
+    if (deletion === undefined) return 0;
+    const { lease, next, range, revision } = deletion;
+    let items = 0;
+    for (const key of this.#candidates({ ...range, from: next }, lease)) {
+      deletion.next = key;
+      if (items === Math.min(itemsMax, KEYS_PER_STEP)) return items;
+      this.#completeDeletion(key, deletion);
+      items++;
+    }
+    this.state.deletions = later;
+    if (this.state.compacted > revision) this.#scheduleRemoval();
+    if (lease !== NO_LEASE) return items;
+    const earlier = (this.records.get(`${this.prefix}f`) ?? "").slice(-12 * (FINISHED_MAX - 1));
+    this.records.put(`${this.prefix}f`, earlier + u48(revision) + u48(deletion.count));
+    return items;
+  }
+
+  /** The number of keys of a recent large deletion of a range; undefined while the deletion is pending. */
+  deletedCount(revision: number): number | undefined {
+    if (this.state.deletions.some((each) => each.revision === revision)) return undefined;
+    for (const from = new Unpacker(this.records.get(`${this.prefix}f`) ?? ""); !from.done; ) {
+      const [finished, count] = [from.u48(), from.u48()];
+      if (finished === revision) return count;
+    }
+    throw errors.unknownDeletion();
   }
 
   /** The next change begins a new revision. */
@@ -280,7 +365,8 @@ export class Store {
   /** Removes events below the floor, and the versions that they have replaced. Returns the work, which is about `itemsMax` at most. */
   removeGarbage(itemsMax: number): number {
     const { state } = this;
-    const range = { from: u48(state.oldest), to: u48(state.floor) };
+    const end = this.withoutPending(state.floor);
+    const range = { from: u48(state.oldest), to: u48(end) };
     let items = 0;
     for (const [position, record] of entriesOf(this.#history, `${this.prefix}e`, range)) {
       const { isDeletion, key, replaced, replacedBytes, revision } = unpackChange(position, record);
@@ -291,7 +377,7 @@ export class Store {
       if (isDeletion && this.#head(key)?.last.position === position) this.records.delete(`${this.prefix}k${key}`);
       items += 1 + Math.floor(replacedBytes / BYTES_PER_ITEM);
     }
-    state.oldest = state.floor;
+    state.oldest = end;
     return items;
   }
 
@@ -301,7 +387,7 @@ export class Store {
     const generation = this.state.generation + 1;
     // The keys of that revision follow, but not its events.
     const floor = revision + 1;
-    const empty = { revision, compacted: revision, floor, oldest: floor, keyCount: 0, generation };
+    const empty = { revision, compacted: revision, floor, oldest: floor, keyCount: 0, deletions: [], generation };
     Object.assign(this.state, empty);
   }
 
@@ -319,12 +405,62 @@ export class Store {
     this.records.setDeadline(COMPACTION, u48(this.state.compacted), this.context.start + COMPACTION_DELAY_MS);
   }
 
+  /** The keys of a range that have a head, or that are attached to the lease. */
+  *#candidates(range: KeyRange, lease: ByteString): Generator<ByteString> {
+    const prefix = lease === NO_LEASE ? `${this.prefix}k` : this.#attachedTo(lease);
+    if (isOneKey(range) && lease === NO_LEASE) yield range.from;
+    else if (!isEmpty(range)) for (const [key] of entriesOf(this.records, prefix, range)) yield key;
+  }
+
+  /** A range with the keys that the running command has deleted, and the other keys of the lease. */
+  #spanOf(lease: ByteString): KeyRange {
+    const [from, { revision }] = [this.#attachedTo(lease), this.state];
+    const [last] = this.records.range({ from, to: afterPrefix(from), reverse: true, limit: 1 });
+    const [first] = this.changes(revision, 0, revision);
+    return { from: first!.key, to: `${last![0].slice(from.length)}\0` };
+  }
+
+  #postpone(range: KeyRange, lease: ByteString, next: ByteString, count: number): void {
+    const { context, state } = this;
+    if (this.isBusy) throw errors.tooManyDeletions(PENDING_MAX);
+    if (state.deletions.length === 0) this.records.setDeadline(DELETION, "", context.time);
+    state.deletions = [...state.deletions, { revision: state.revision, range, lease, user: context.user, next, count }];
+  }
+
+  /** The pending deletion that has deleted the version. */
+  #deletionOf({ key, lease, modRevision, version }: Version): Deletion | undefined {
+    if (version === 0) return undefined;
+    for (const each of this.state.deletions)
+      if (modRevision < each.revision && (each.lease === NO_LEASE || each.lease === lease) && contains(each.range, key))
+        return each;
+    return undefined;
+  }
+
+  /** Writes the event of the key, if a pending deletion covers the key; with `only`, if this one does. */
+  #completeDeletion(key: ByteString, only?: Deletion): void {
+    const head = this.state.deletions.length === 0 ? undefined : this.#head(key);
+    const deletion = head && this.#deletionOf(head.last);
+    if (deletion === undefined || deletion !== (only ?? deletion)) return;
+    this.#addChange(head, deletedAt(key, positionOf(deletion.revision, deletion.count++)));
+    this.context.access.audit("etcd.delete", key, deletion.user);
+  }
+
+  #moveKey(key: ByteString, from: ByteString, to: ByteString): void {
+    if (from === to) return;
+    if (from !== NO_LEASE) this.records.delete(this.#attachedTo(from) + key);
+    if (to !== NO_LEASE) this.records.put(this.#attachedTo(to) + key, "");
+  }
+
+  #attachedTo(lease: ByteString): ByteString {
+    return `${this.prefix}a${sized(lease)}`;
+  }
+
   #nextPosition(): ByteString {
     if (this.#changes === 0) this.state.revision++;
     return positionOf(this.state.revision, this.#changes++);
   }
 
-  /** Writes the event and the head. */
+  /** Writes the event and the head, and attaches the key to its lease. */
   #addChange(head: Head | undefined, after: Version): void {
     const [{ key, position }, { count = 0, last, links = "" } = {}] = [after, head];
     const [exists, existed] = [after.version > 0, last !== undefined && last.version > 0];
@@ -334,6 +470,7 @@ export class Store {
     this.#history.put(`${this.prefix}e${position}`, facts + sized(links.slice(0, own.length)) + key);
     const next = { last: after, count: count + 1, links: own + links.slice(own.length) };
     this.records.put(`${this.prefix}k${key}`, packHead(next));
+    this.#moveKey(key, last?.lease ?? NO_LEASE, after.lease);
     this.state.keyCount += Number(exists) - Number(existed);
   }
 
@@ -345,7 +482,11 @@ export class Store {
   /** The last change up to a revision, which can be a deletion. */
   #at(head: Head, revision: number): Version | undefined {
     const next = this.#firstChangeAfter(head, revision);
-    if (next === undefined) return head.last;
+    if (next === undefined) {
+      const deletion = this.#deletionOf(head.last);
+      const isDeleted = deletion !== undefined && deletion.revision <= revision;
+      return isDeleted ? deletedAt(head.last.key, positionOf(deletion.revision, 0)) : head.last;
+    }
     const { key, links, replaced } = next;
     if (replaced !== "") return this.read(key, replaced).version;
     return links === "" ? undefined : deletedAt(key, links.slice(0, POSITION_BYTES));
@@ -388,8 +529,7 @@ export function* entriesOf(records: HostRecords, prefix: ByteString, range: KeyR
   }
 }
 
-/** A command has too few steps for 2^24 changes. */
-const positionOf = (revision: number, number: number): ByteString => u48(revision) + u48(number).slice(3);
+const positionOf = (revision: number, number: number): ByteString => u48(revision) + u48(number).slice(2);
 
 /**
  * Clients may have seen later revisions of the old cluster, or of an earlier restore of any of its backups. Their caches are valid
@@ -408,6 +548,7 @@ const FIRST_STATE: State = {
   floor: 0,
   oldest: 0,
   keyCount: 0,
+  deletions: [],
   retained: 0,
   retainedMs: 0,
   notedAt: 0,
@@ -418,7 +559,8 @@ const FIRST_STATE: State = {
 function packState(state: State): ByteString {
   const revisions = u48(state.revision) + varint(state.compacted + 1) + varint(state.floor) + varint(state.oldest);
   const retention = varint(state.retained) + varint(state.retainedMs) + varint(state.notedAt);
-  return revisions + u48(state.keyCount) + retention + varint(state.generation) + varint(PHASES.indexOf(state.phase));
+  const keys = u48(state.keyCount) + packDeletions(state.deletions);
+  return revisions + keys + retention + varint(state.generation) + varint(PHASES.indexOf(state.phase));
 }
 
 const unpackState = (from: Unpacker): State => ({
@@ -427,6 +569,7 @@ const unpackState = (from: Unpacker): State => ({
   floor: from.varint(),
   oldest: from.varint(),
   keyCount: from.u48(),
+  deletions: unpackDeletions(from),
   retained: from.varint(),
   retainedMs: from.varint(),
   notedAt: from.varint(),
@@ -465,6 +608,6 @@ function unpackChange(position: ByteString, record: ByteString): Change {
   const from = new Unpacker(record);
   const [kind, replacedBytes, links] = [from.varint(), from.varint(), from.sized()];
   const [isDeletion, replaced] = [kind % 2 === 0, kind < 2 ? "" : links.slice(0, POSITION_BYTES)];
-  const [revision, number] = [readU48(position, 0), readU48(position, 3) % 2 ** 24];
+  const [revision, number] = [readU48(position, 0), readU48(position, 4) % CHANGES_MAX];
   return { key: from.rest(), revision, number, position, isDeletion, replaced, replacedBytes, links };
 }

@@ -1,7 +1,7 @@
 // The KV service.
 import { setTimeout } from "node:timers/promises";
 import { errors } from "../module/errors.ts";
-import { fieldIn, numberIn } from "../replies.ts";
+import { fieldIn, itemsIn, numberIn } from "../replies.ts";
 import {
   type DeleteMessage,
   type Int64,
@@ -10,7 +10,7 @@ import {
   type RangeMessage,
   type TxnMessage,
 } from "../wire/messages.ts";
-import { Status, statusOf } from "../wire/status.ts";
+import { etcdError, Status, statusOf } from "../wire/status.ts";
 import {
   addTxnWords,
   deleteResponse,
@@ -29,6 +29,7 @@ import { isCompacted, readInSlices } from "./slices.ts";
 /** A long read of the newest revision begins again if a compaction passes it. */
 const READ_ATTEMPTS = 3;
 const COMPACTION_POLL_MS = 100;
+const DELETION_POLL_MS = 20;
 /** Memory of a word of a transaction besides its bytes, with its share of the decoded request. */
 const WORD_BYTES = 256;
 
@@ -77,6 +78,20 @@ async function rangeStream(request: RangeMessage, context: Context): Promise<obj
   return { rangeResponse: { header: server.header(revision), kvs, more, count } };
 }
 
+/** The response needs the number of keys. A large deletion has it only after its last step. */
+async function deleteRange(request: DeleteMessage, { call, caller, server }: Context): Promise<object> {
+  const reply = await caller.run(["ETCD.DELETE", ...deleteWords(request), ...(request.prevKv ? [] : ["LAZY"])]);
+  let [revision, deleted] = itemsIn(reply);
+  while (deleted?.kind === "null") {
+    await call.unlessOver(setTimeout(DELETION_POLL_MS));
+    // The deletion was applied. An error of this read must not say otherwise.
+    deleted = await caller.run(["ETCD.DELETED", numberIn(revision)], "stale").catch(() => {
+      throw etcdError("timedOut");
+    });
+  }
+  return { ...deleteResponse(reply, server.header), deleted: numberIn(deleted) };
+}
+
 async function txn(request: TxnMessage, { call, caller, server }: Context): Promise<object> {
   const operations = [...request.success, ...request.failure];
   const isRead = operations.every(({ requestRange }) => requestRange !== null);
@@ -102,9 +117,7 @@ export const KV: Readonly<Record<string, Handler>> = {
   Put: withRequest(async (request: PutMessage, { caller, server }) =>
     putResponse(await caller.run(["ETCD.PUT", ...putWords(request)]), server.header),
   ),
-  DeleteRange: withRequest(async (request: DeleteMessage, { caller, server }) =>
-    deleteResponse(await caller.run(["ETCD.DELETE", ...deleteWords(request)]), server.header),
-  ),
+  DeleteRange: withRequest(deleteRange),
   Txn: withRequest(txn),
   Compact: withRequest(compact),
 };

@@ -11,7 +11,7 @@
 // - The events of one revision arrive together.
 // - After progress to a revision, a watch gets no event up to that revision, and has had none above it.
 import type { ByteString, Reply } from "@quorate/machine";
-import { ALL_KEYS, type KeyRange, UNBOUNDED } from "../module/key-range.ts";
+import { ALL_KEYS, type KeyRange, overlaps, rangeOf, UNBOUNDED } from "../module/key-range.ts";
 import { itemsIn, type KeyValue, keyValueIn, numberIn, textIn } from "../replies.ts";
 import { WatchIndex } from "./watch-index.ts";
 
@@ -156,6 +156,8 @@ export class Watches {
   readonly #dueStreams = new Set<Stream>();
   /** Streams whose last read has failed for a passing reason. */
   readonly #stalled = new Set<Stream>();
+  /** Watches whose next revision is a pending deletion. They count as marked, and try again after the next commit. */
+  readonly #held = new Set<Watch>();
   /** Since the last commit. An empty list stands for a page without events. */
   readonly #pages = new Map<string, Read<readonly unknown[]>>();
   #steps = 0;
@@ -168,11 +170,11 @@ export class Watches {
 
   /** Each watch, with the number of revisions that it has not been sent. */
   *list(): Generator<{ readonly sink: Sink<unknown>; readonly range: KeyRange; readonly lag: number }> {
-    for (const { marked, sink, watches } of this.#streams) {
+    for (const { sink, watches } of this.#streams) {
       for (const watch of watches.values()) {
         const { group, last, next, range, scan } = watch;
         const unscanned = Math.max(0, group.live.next - Math.max(scan.next, next));
-        yield { sink, range, lag: (marked.has(watch) ? last - next + 1 : 0) + unscanned };
+        yield { sink, range, lag: (this.#isMarked(watch) ? last - next + 1 : 0) + unscanned };
       }
     }
   }
@@ -211,6 +213,11 @@ export class Watches {
       this.#dueScans.add(group);
       if (group.behind.length > 0) this.#dueBehind.add(group);
     }
+    for (const watch of this.#held) {
+      watch.stream.marked.add(watch);
+      this.#dueStreams.add(watch.stream);
+    }
+    this.#held.clear();
     for (const stream of this.#stalled) this.#dueStreams.add(stream);
     this.#stalled.clear();
     this.#onWork();
@@ -278,6 +285,7 @@ export class Watches {
     if (watch.skipped > 0) stream.sink.discard();
     stream.watches.delete(watch.id);
     stream.marked.delete(watch);
+    this.#held.delete(watch);
     scan.index.delete(watch);
     if (scan.index.isEmpty) group.behind = group.behind.filter((other) => other !== scan);
     if (group.live.index.isEmpty && group.behind.length === 0 && this.#groups.delete(group.tenant))
@@ -320,8 +328,14 @@ export class Watches {
     }
     const isPassed = (other: Scan): boolean => other !== scan && compare(scan, other) <= 0 && compare(other, read) <= 0;
     for (const other of group.behind.filter(isPassed)) this.#merge(group, other, scan);
-    const changes = events.map(itemsIn).map(([key, changed]) => [textIn(key), numberIn(changed)] as const);
-    scan.index.match(changes, (watch, first, last) => this.#mark(watch, first, last));
+    const [key, , end] = itemsIn(events[0]);
+    if (end === undefined) {
+      const changes = events.map(itemsIn).map(([name, changed]) => [textIn(name), numberIn(changed)] as const);
+      scan.index.match(changes, (watch, first, last) => this.#mark(watch, first, last));
+    } else {
+      const deleted = rangeOf(textIn(key), textIn(end));
+      for (const watch of scan.index.all()) if (overlaps(watch.range, deleted)) this.#mark(watch, scan.next, scan.next);
+    }
     [scan.next, scan.skipped] = [read.next, read.skipped];
     return read.next <= revision ? "more" : "done";
   }
@@ -330,10 +344,15 @@ export class Watches {
   #mark(watch: Watch, first: number, last: number): void {
     if (last < watch.next) return;
     const { stream } = watch;
-    if (!stream.marked.has(watch)) watch.next = Math.max(watch.next, first);
+    if (!this.#isMarked(watch)) watch.next = Math.max(watch.next, first);
     watch.last = Math.max(watch.last, last);
+    if (this.#held.has(watch)) return;
     stream.marked.add(watch);
     this.#makeDue(stream);
+  }
+
+  #isMarked(watch: Watch): boolean {
+    return watch.stream.marked.has(watch) || this.#held.has(watch);
   }
 
   #makeDue(stream: Stream): void {
@@ -360,6 +379,9 @@ export class Watches {
         id,
         typeof page === "string" ? { error: page } : { compacted: Math.max(page.compacted, watch.next + 1) },
       );
+    } else if (compare(page, watch) === 0) {
+      marked.delete(watch);
+      this.#held.add(watch);
     } else {
       [watch.next, watch.skipped] = [page.next, page.skipped];
       for (const events of page.events) sink.add(events);
@@ -403,7 +425,7 @@ export class Watches {
     stream.wantsProgress = false;
     if (group === undefined) return;
     if (watches.every((watch) => this.#isCurrent(watch))) stream.sink.progress(undefined, group.live.next - 1);
-    else if (watches.some(({ scan }) => scan !== group.live)) stream.wantsProgress = true;
+    else if (watches.some((watch) => watch.scan !== group.live || this.#held.has(watch))) stream.wantsProgress = true;
     else if (this.#dueScans.has(group)) {
       stream.wantsProgress = true;
       this.#makeDue(stream);
@@ -413,7 +435,7 @@ export class Watches {
   /** Whether the watch has all its events before the position of the live scan, and none after it. */
   #isCurrent(watch: Watch): boolean {
     const { live } = watch.group;
-    return watch.scan === live && !watch.stream.marked.has(watch) && watch.next <= live.next && watch.start < live.next;
+    return watch.scan === live && !this.#isMarked(watch) && watch.next <= live.next && watch.start < live.next;
   }
 }
 

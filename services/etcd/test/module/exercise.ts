@@ -3,7 +3,7 @@
 import { bytesOf, type Machine } from "@quorate/machine";
 import type { Exercise, ExerciseContext, MachineClient, Replica, WorkloadHost } from "@quorate/sim";
 import { type KeyRange, rangeOf } from "../../src/module/key-range.ts";
-import { itemsIn, numberIn } from "../../src/replies.ts";
+import { fieldIn, itemsIn, numberIn } from "../../src/replies.ts";
 import { openingWords, type ReadState, type Sink, type WatchEvent, Watches } from "../../src/watch/watches.ts";
 import { Model, putsOf, txnOf } from "../model.ts";
 
@@ -151,7 +151,7 @@ export function watches(context: ExerciseContext, host: WorkloadHost, canary: Ca
       if (!hasLargeRevision && rng.chance(0.02)) {
         hasLargeRevision = true;
         for (const words of putsOf("k", LARGE_REVISION)) if (!context.closing) yield* write(client, words);
-        yield* write(client, ["ETCD.DELETE", "k", "END", "l"]);
+        yield* write(client, ["ETCD.DELETE", "k", "END", "l", "LAZY"]);
       } else if (rng.chance(0.05)) yield* write(client, ["ETCD.COMPACT", String(revision - rng.pick([0, 5, 30]))]);
       else if (rng.chance(0.1))
         yield* write(
@@ -179,8 +179,11 @@ export function watches(context: ExerciseContext, host: WorkloadHost, canary: Ca
       const known = revision;
       yield* follow(client, own, true);
       const furthest = Math.max(...host.replicas.map(({ index }) => index));
-      if (host.replicas.some(({ index, isPaused, isUp }) => isUp && !isPaused && index === furthest))
-        for (const story of own) reached.set(story, known);
+      const last = host.replicas.find(({ index, isPaused, isUp }) => isUp && !isPaused && index === furthest);
+      // The watches of a pending deletion wait for later commits.
+      const keys = last && numberIn(fieldIn(serverOf(last).read(["ETCD.STATUS"], "", 0)!, "keys"));
+      const visible = last && numberIn(itemsIn(serverOf(last).read(["ETCD.RANGE", "\0", "END", "\0"], "", 0))[1]);
+      if (last !== undefined && keys === visible) for (const story of own) reached.set(story, known);
     },
     check({ fail, log }) {
       const model = new Model();

@@ -1,4 +1,5 @@
 import { scaled } from "@quorate/test-kit";
+import { FEW_STEPS } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { putsOf } from "../model.ts";
@@ -107,11 +108,16 @@ it("large leases that end at the same time end in different commits", () => {
   expect(left).toEqual([400, 200, 0]);
 });
 
-it("a lease refuses more keys than its end can delete", () => {
-  const driver = new EtcdDriver();
+it("a lease with more than 4 MiB of keys ends in one revision, within a low limit of steps", () => {
+  const driver = new EtcdDriver({ config: FEW_STEPS });
   driver.must("", "ETCD.GRANT 10 ID 7");
-  const replies = putsOf("k".repeat(1390), 2900, "", "LEASE", "7").map((words) => driver.run(...words));
-  expect(replies.at(-1)).toMatchObject({ text: expect.stringMatching(/^EXHAUSTED .* use another lease/) });
+  for (const words of putsOf("k".repeat(1390), 3100, "", "LEASE", "7")) driver.run(...words);
   driver.passDeadlines(10_000);
-  expect([driver.names, driver.cli("WORK.LIST")]).toEqual([[], "(empty array)"]);
+  expect([driver.names, driver.status("revision"), driver.status("keys")]).toEqual([[], 33, 3100 - 256]);
+  driver.passDeadlines(100);
+  expect([driver.status("keys"), driver.nextDeadline, driver.cli("WORK.LIST")]).toEqual([
+    0,
+    undefined,
+    "(empty array)",
+  ]);
 });

@@ -30,8 +30,8 @@ function run(seed: number, canary?: Canary) {
     open: (host) =>
       machineWorkload({ exercises: [{ of: (context) => watches(context, host, canary), weight: 1 }] }).open(host),
   };
-  // A slow compaction needs a commit for each event, and the cluster is not quiet until then.
-  const boundMs = scenario.boundMs + (isSlow ? 2 * LARGE_REVISION * SLOW_COMMIT_MS : 0);
+  // A slow deletion or compaction needs a commit for each event, and the cluster is not quiet until then.
+  const boundMs = scenario.boundMs + (isSlow ? 3 * LARGE_REVISION * SLOW_COMMIT_MS : 0);
   return runScenario({ ...scenario, boundMs, uses }, { seed });
 }
 

@@ -1,3 +1,4 @@
+import { waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { EVERYTHING, type Json } from "../client.ts";
 import { putsOf } from "../model.ts";
@@ -140,4 +141,13 @@ it("a sorted range filters, sorts, and then applies its limit", async () => {
     more: true,
     count: "4",
   });
+});
+
+it("a large deletion returns the number of its keys, and other writes continue meanwhile", async () => {
+  const { client, replica, run } = await openServer();
+  await Promise.all(putsOf("k", 3000).map(run));
+  const deletion = client.call("DeleteRange", { key: "k", range_end: "l" });
+  await waitUntil(() => replica.submissions.length > 30);
+  expect([await client.put("k02999", "new"), await client.values()]).toEqual([33, ["new"]]);
+  expect(await deletion).toMatchObject({ header: { revision: "32" }, deleted: "3000" });
 });

@@ -137,16 +137,17 @@ export class Audit implements Watcher {
 
   /** Without rules, the observer has no effect. So no undo has to remove it. */
   #observeKeys(): void {
-    this.#context.log.observer ??= (event, name, database) => this.#recordChange(event, name, database);
+    this.#context.log.observer ??= (event, name, database, user) => this.#recordChange(event, name, database, user);
   }
 
-  #recordChange(event: string, name: ByteString, database: number): void {
+  #recordChange(event: string, name: ByteString, database: number, user: string | undefined): void {
     const test = this.#test;
     if (test === undefined || OTHER_EVENTS.test(event)) return;
     const { budget } = this.#context;
     const key = FLUSHES.has(event) || event === "swapdb" ? undefined : keyOfName(name);
     if (event !== "swapdb" && !test(database, key, budget)) return;
-    const cause = budget.isInCommand && !EXPIRIES.has(event) ? this.#cause : CLUSTER;
+    const running = budget.isInCommand && !EXPIRIES.has(event) ? this.#cause : CLUSTER;
+    const cause = user === undefined ? running : { ...CLUSTER, user: shownWord(utf8(userNameOf(user))) };
     append(this.#context, "keys", this.#fields(cause, database, event, key === undefined ? [] : [key], "ok"));
   }
 

@@ -173,6 +173,9 @@ func beside(kind string) figures {
 		lease := must(client.Grant(background, 600)).ID
 		fill("/leased/", 10_000, value, clientv3.WithLease(lease))
 		work = func() { must(client.Revoke(background, lease)) }
+	case "delete":
+		fill("/deleted/", 120_000, value)
+		work = func() { must(client.Delete(background, "/deleted/", clientv3.WithPrefix())) }
 	}
 	// The members write what the preparation has left in memory.
 	time.Sleep(3 * time.Second)

@@ -1,0 +1,174 @@
+// Large deletions take effect at once, and later commits write their events.
+import { fastDigester, MemoryStore, restoreAsNew } from "@quorate/machine";
+import { scaled } from "@quorate/test-kit";
+import { clusterOf } from "@quorate/test-kit/driver";
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { ALL_KEYS, rangeOf } from "../../src/module/key-range.ts";
+import { itemsIn, keyValueIn, numberIn, textIn } from "../../src/replies.ts";
+import type { WatchEvent } from "../../src/watch/watches.ts";
+import { Model, putsOf, txnOf } from "../model.ts";
+import { EtcdDriver, HASH } from "./driver.ts";
+import { Watcher } from "./watcher.ts";
+
+const SLOW = { deadlinesPerCommit: 4, deadlinesPerCommand: 1 };
+
+function withKeys(count: number, ...options: readonly string[]): EtcdDriver {
+  const driver = new EtcdDriver({ config: SLOW, cluster: clusterOf(1) });
+  driver.must("", "ETCD.GRANT 1000 ID 7");
+  driver.commit(putsOf("k", count, "v", ...options));
+  return driver;
+}
+
+const key = fc.constantFrom("a", "k00001", "k00270", "k00271", "k00290", "k00299", "k003", "z");
+const lease = fc.constantFrom([], ["LEASE", "7"], ["LEASE", "8"]);
+const command = fc.oneof(
+  { weight: 5, arbitrary: fc.tuple(key, lease).map(([name, more]) => [["ETCD.PUT", name, "new", ...more]]) },
+  { weight: 1, arbitrary: key.map((name) => [txnOf([["DELETE", name, "END", "k00295"]])]) },
+  {
+    weight: 3,
+    arbitrary: fc.constantFrom("k00280", "l", "\0").map((end) => [["ETCD.DELETE", "k", "END", end, "LAZY"]]),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.constantFrom("7", "8").map((id) => [
+      ["ETCD.REVOKE", id],
+      ["ETCD.GRANT", "1000", "ID", id],
+    ]),
+  },
+  { weight: 1, arbitrary: lease.map((more) => putsOf("k", 265, "again", ...more)) },
+  { weight: 1, arbitrary: fc.constant([["ETCD.COMPACT"]]) },
+);
+
+const sorted = (events: readonly WatchEvent[]): string[] =>
+  events.map(({ after, before }) => JSON.stringify([after, before])).sort();
+
+it("during large deletions and revocations, reads, leases, histories and watches equal a model", () => {
+  const ranges = [ALL_KEYS, rangeOf("k00290"), rangeOf("k00001"), rangeOf("k0027", "k0028"), rangeOf("z")];
+  fc.assert(
+    fc.property(fc.array(command, { minLength: 6, maxLength: 12 }), (steps) => {
+      const [driver, model] = [new EtcdDriver({ config: SLOW }), new Model()];
+      const watcher = new Watcher(driver);
+      const watches = ranges.map((range) => ({ range, start: 2, events: watcher.add(range, 0) }));
+      const counts = new Map<number, number>();
+      const run = (given: readonly string[]): void => {
+        const words = given[0] === "ETCD.COMPACT" ? [...given, String(model.revision)] : given;
+        const [reply, { length }] = [driver.run(...words), model.events];
+        if (reply.kind !== "error") model.apply(words);
+        if (words.includes("LAZY") && itemsIn(reply)[1]?.kind === "null")
+          counts.set(model.revision, model.events.length - length);
+        watcher.run();
+      };
+      for (const id of "78") run(["ETCD.GRANT", "1000", "ID", id]);
+      for (const words of putsOf("k", 300, "v", "LEASE", "7")) run(words);
+      for (const [at, commands] of steps.entries()) {
+        driver.time += 600;
+        for (const words of commands) run(words);
+        const [first, last] = [Math.max(1, driver.status("compacted")), model.revision];
+        expect(driver.status("revision")).toBe(last);
+        for (const revision of new Set([Math.max(first, last - 2), Math.max(first, last - 1), last]))
+          expect(JSON.stringify(driver.keys("\0", "END", "\0", "REVISION", revision))).toBe(
+            JSON.stringify(model.keysAt(revision, ALL_KEYS)),
+          );
+        const attached = model.keysAt(last, ALL_KEYS).flatMap((each) => (each.lease === "7" ? each.key : []));
+        expect(itemsIn(itemsIn(driver.read("ETCD.LEASE", 7, "KEYS"))[3]).map(textIn)).toEqual(attached);
+        const versions = itemsIn(driver.read("ETCD.HISTORY", "k00290")).map((item) => keyValueIn(item)!);
+        expect(versions.filter(({ modRevision }) => modRevision > first).reverse()).toEqual(
+          model.eventsIn(rangeOf("k00290"), first + 1).map(({ after }) => after),
+        );
+        const [range, start] = [ranges[at % ranges.length]!, Math.max(first + 1, last - 1)];
+        watches.push({ range, start, events: watcher.add(range, start) });
+        watcher.run();
+        // No watch has a part of a revision.
+        for (const { events, range, start } of watches)
+          expect(events.length).toBe(model.eventsIn(range, start, events.at(-1)?.after.modRevision ?? 0).length);
+      }
+      for (const end = driver.time + 60_000; driver.nextDeadline! < end; watcher.run()) {
+        driver.time = Math.max(driver.time, driver.nextDeadline!);
+        driver.commit([]);
+      }
+      for (const { events, range, start } of watches)
+        expect(sorted(events)).toEqual(sorted(model.eventsIn(range, start)));
+      for (const [revision, count] of counts) expect(numberIn(driver.read("ETCD.DELETED", revision))).toBe(count);
+      expect([driver.status("keys"), driver.status("compacting"), driver.miscounted()]).toEqual([
+        driver.names.length,
+        0,
+        [],
+      ]);
+    }),
+    { endOnFailure: true, numRuns: scaled({ small: 4, all: 25, long: 3000 }) },
+  );
+});
+
+it("a large deletion delays only the watches and the progress that it concerns, and keeps the order of its keys", () => {
+  const driver = withKeys(400);
+  const watcher = new Watcher(driver);
+  const [inside, outside] = [watcher.add(rangeOf("k", "l"), 0), watcher.add(rangeOf("z"), 0)];
+  driver.must("", "ETCD.DELETE k END l LAZY", "ETCD.PUT z 1");
+  watcher.stream.requestProgress();
+  watcher.run();
+  expect([driver.names, inside, outside.length, watcher.progress]).toEqual([["z"], [], 1, []]);
+  expect(driver.cli("ETCD.DELETED 6")).toBe("(nil)");
+  driver.passDeadlines(100);
+  watcher.run();
+  const names = inside.map(({ after }) => after.key);
+  expect([names.length, names, watcher.progress]).toEqual([400, names.toSorted(), [7]]);
+});
+
+it("a deletion that finds only deleted keys has no revision", () => {
+  const driver = withKeys(600);
+  driver.must("", "ETCD.DELETE k END l LAZY");
+  expect(driver.cli("ETCD.DELETE k END l LAZY")).toBe("1) (integer) 8\n2) (integer) 0\n3) (empty array)");
+});
+
+it("a backup during a deletion has none of its keys, and the restored cluster frees their space", () => {
+  const old = withKeys(400, "LEASE", "7");
+  old.must("", "ETCD.REVOKE 7");
+  const store = new MemoryStore();
+  restoreAsNew(store, fastDigester, old.snapshot().pieces);
+  const driver = new EtcdDriver({ store, config: SLOW, cluster: { ...clusterOf(1), id: "c2" }, time: old.time });
+  expect(driver.names).toEqual([]);
+  driver.commit([]);
+  driver.passDeadlines(5000);
+  expect([driver.recordsOf("etcd", "etcd.history"), driver.nextDeadline]).toEqual([["s"], undefined]);
+});
+
+it("a ninth large deletion is refused without an effect, and a lease ends when there is room", () => {
+  const driver = withKeys(0);
+  driver.must("", "ETCD.GRANT 2 ID 8");
+  const prefixes = [..."abcdefghi"];
+  for (const prefix of prefixes) driver.commit(putsOf(prefix, 300, "v", "LEASE", prefix === "i" ? "8" : "0"));
+  driver.passDeadlines(1999);
+  const replies = driver.commit(prefixes.map((prefix) => ["ETCD.DELETE", prefix, "END", `${prefix}z`, "LAZY"]));
+  expect([replies.at(-1), driver.names.length]).toMatchObject([{ text: expect.stringMatching(/^OVERLOADED /) }, 300]);
+  driver.passDeadlines(1000);
+  expect([driver.status("keys"), driver.cli("WORK.LIST")]).toEqual([0, "(empty array)"]);
+});
+
+it("the audit log names the user of a large deletion for each key, even if another user writes the key first", () => {
+  const driver = withKeys(400);
+  driver.must("", `USER.SET root HASH ${HASH} +@all`);
+  driver.must("root", `USER.SET ann HASH ${HASH} +@all`, "AUDIT.RULE ADD k0039[89]");
+  driver.must("ann", "ETCD.DELETE k END l LAZY");
+  driver.must("root", "ETCD.PUT k00399 new");
+  driver.passDeadlines(100);
+  const entries = driver.as("root", "AUDIT.READ keys 0").replaceAll("\\", "");
+  const found = [...entries.matchAll(/"user":"(\w*)".*"command":"etcd.(\w+)","args":\["(\w+)"/g)];
+  expect(found.map((match) => match.slice(1).join(" ")).sort()).toEqual([
+    "ann delete k00398",
+    "ann delete k00399",
+    "root put k00399",
+  ]);
+});
+
+it("a tenant far above its quota of bytes completes a large deletion, which leaves the keys of the cluster", () => {
+  const driver = withKeys(300);
+  driver.must("", `USER.SET root HASH ${HASH} +@all`);
+  driver.must("root", "TENANT.SET shop", `USER.SET ann HASH ${HASH} +@all TENANT shop`);
+  driver.user = "ann";
+  driver.commit(putsOf("k", 400));
+  driver.must("root", "TENANT.SET shop BYTES 1000");
+  driver.must("ann", "ETCD.DELETE k END l LAZY");
+  driver.passDeadlines(100);
+  expect([driver.as("ann", "ETCD.DELETED 6"), driver.names.length]).toEqual(["(integer) 400", 300]);
+});
