@@ -20,6 +20,11 @@ export class ClientMemory {
     this.#bytesMax = bytesMax;
   }
 
+  /** From 0 to 1. */
+  get fill(): number {
+    return this.bytes / this.#bytesMax;
+  }
+
   /** Sets how many bytes `user` holds now. */
   reserve(user: MemoryUser, bytes: number): void {
     this.bytes += bytes - (this.#users.get(user) ?? 0);

@@ -30,7 +30,6 @@ const WORDS = {
   unknownDeletion: "UNAVAILABLE the number of keys of this deletion is not known; only recent large deletions have one",
   tooManyRoles: "EXHAUSTED at most {0} roles may exist, with {1} permissions each, and a user may have {2}; remove one",
   notReadOnly: "INVALID ETCD.TXN_RO runs only RANGE and TXN; use ETCD.TXN",
-  invalidSlice: "INVALID SLICE needs the order of keys, and no bounds of revisions; omit it",
   invalidToken: "INVALID give the SHA-256 hash of a token in hexadecimal, as a user that has signed in",
   importing: "UNAVAILABLE an import from etcd is not complete; wait for its end, or run quorate import again",
   notEmpty: "PRECONDITION the store has keys, leases or a higher revision than the source; import into a new cluster",

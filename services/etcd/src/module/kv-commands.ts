@@ -49,7 +49,7 @@ export const kvCommands: readonly CommandDefinition[] = [
     flags: ["readonly"],
     keys: NO_KEYS,
     summary:
-      "Reads a key or a range, now or at a revision. Returns the revision, the number of keys in the range, 1 if the limit has left keys out, and the keys. With SLICE, it reads and counts only a short part of the range, and also returns the key at which the rest begins.",
+      "Reads a key or a range, now or at a revision. Returns the revision, the number of keys in the range, 1 if the limit has left keys out, and the keys. With SLICE, it reads, counts and sorts only a short part of the range, and also returns the key at which the rest begins.",
     syntax:
       "ETCD.RANGE key [END end] [REVISION revision] [LIMIT count] [SORT KEY|VERSION|CREATE|MOD|VALUE NONE|ASCEND|DESCEND] [KEYSONLY] [COUNTONLY] [MINMOD | MAXMOD | MINCREATE | MAXCREATE revision] ... [SLICE]",
     examples: [

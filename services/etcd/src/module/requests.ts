@@ -91,7 +91,6 @@ export function parseRange(words: Words): RangeRequest {
       request.bounds[option as keyof RangeRequest["bounds"]] = words.integer();
     else throw syntaxError();
   }
-  if (request.isSlice && (needsAllKeys(request) || request.target !== "KEY")) throw errors.invalidSlice();
   return request;
 }
 

@@ -13,6 +13,14 @@ export interface EncodedList {
   readonly parts: readonly Uint8Array[];
 }
 
+export interface ListSize {
+  readonly field: string;
+  readonly bytes: number;
+}
+
+/** The bytes before the parts of a list, between two of them, and after them. */
+export type ListFrame = readonly [start: Uint8Array, between?: Uint8Array, end?: Uint8Array];
+
 /** What differs between gRPC and the gateway. */
 export interface Protocol {
   readonly format: "grpc" | "json";
@@ -23,8 +31,8 @@ export interface Protocol {
   /** Returns the request, and its size in the encoding of gRPC. Throws if the bytes are invalid. */
   decode(bytes: Buffer): readonly [request: unknown, bytes: number];
   encodeList(field: string, items: readonly object[]): Uint8Array;
-  /** Returns the bytes to write. Before the first ones, it writes the headers. */
-  encode(message: object, list: EncodedList | undefined): readonly Uint8Array[];
+  /** Returns the bytes to write; undefined if the client is gone. Before the first ones, it writes the headers. */
+  encode(message: object, list?: ListSize): ListFrame | undefined;
   /** Writes the last bytes and the status. */
   finish(last: Uint8Array | undefined, error: Status | undefined): void;
 }
@@ -38,6 +46,10 @@ const PAUSED_BYTES = 192 * 1024;
 const WAITING_MAX = 16;
 /** Above so many unsent bytes, a stream prepares no further response. */
 const CONGESTED_BYTES = 64 * 1024;
+
+/** etcd's limit, less some room for the header. */
+const RESPONSE_BYTES_MAX = 2 ** 31 - 1024;
+const NO_LIST: EncodedList = { field: "", parts: [] };
 
 const MS_BY_UNIT: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 };
 
@@ -164,20 +176,42 @@ export class Call {
     this.client.hold(bytes);
   }
 
-  send(message: object, list?: EncodedList): void {
-    if (this.isOver) return;
-    for (const bytes of this.#protocol.encode(message, list)) {
-      const size = bytes.length + MESSAGE_BYTES;
-      this.#unsentBytes += size;
-      this.#protocol.output.write(bytes, () => this.#sent(size));
-      this.hold(size);
-    }
+  send(message: object, { field, parts }: EncodedList = NO_LIST): void {
+    const bytes = parts.reduce((sum, part) => sum + part.length, 0);
+    const frame = this.isOver ? undefined : this.#protocol.encode(message, bytes === 0 ? undefined : { field, bytes });
+    if (frame === undefined) return;
+    const [start, between, end] = frame;
+    const all = [start, ...parts.flatMap((part) => [between, part]).slice(1), end].filter((each) => each !== undefined);
+    // Clients of the gateway expect each object of a stream in one chunk.
+    for (const each of this.format === "json" ? [Buffer.concat(all)] : all) this.#write(each);
+  }
+
+  /** Sends one response at the pace of the client. `produce` gives `write` the parts of its list, which have `bytes` together. */
+  async sendLong(
+    message: object,
+    list: ListSize,
+    produce: (write: (part: Uint8Array) => Promise<void>) => Promise<void>,
+  ): Promise<void> {
+    if (list.bytes > RESPONSE_BYTES_MAX)
+      throw new Status(
+        "EXHAUSTED",
+        `grpc: trying to send message larger than max (${list.bytes} vs. ${RESPONSE_BYTES_MAX})`,
+      );
+    const frame = this.isOver ? undefined : this.#protocol.encode(message, list);
+    if (frame === undefined) throw etcdError("canceled");
+    let [before, between, end]: readonly (Uint8Array | undefined)[] = frame;
+    await produce(async (part) => {
+      for (const each of [before, part]) this.#write(each);
+      before = between;
+      await this.drained();
+    });
+    this.#write(end);
   }
 
   /** Ends the call, after a last response if there is one. Later calls have no effect. */
   finish(error?: Status, message?: object): void {
     if (this.isOver) return;
-    const [last] = message === undefined ? [] : this.#protocol.encode(message, undefined);
+    const last = message && this.#protocol.encode(message)?.[0];
     this.#stop();
     this.#protocol.finish(last, error);
     this.hold(last?.length ?? 0);
@@ -188,6 +222,14 @@ export class Call {
     if (--this.#holders > 0) return;
     this.client.hold(-this.#heldBytes);
     this.client.end();
+  }
+
+  #write(bytes: Uint8Array | undefined): void {
+    if (bytes === undefined || this.isOver) return;
+    const size = bytes.length + MESSAGE_BYTES;
+    this.#unsentBytes += size;
+    this.#protocol.output.write(bytes, () => this.#sent(size));
+    this.hold(size);
   }
 
   #decode(bytes: Buffer): readonly [unknown, number] {

@@ -10,6 +10,7 @@ export interface ClientLimits {
 }
 
 const STRANGERS_SHARE = 1 / 8;
+const SPARE_SHARE = 1 / 4;
 
 export class Client implements MemoryUser {
   readonly id: number;
@@ -32,6 +33,11 @@ export class Client implements MemoryUser {
     this.address = addressOf(socket);
     this.#memory = memory;
     this.#onDisconnect = onDisconnect;
+  }
+
+  /** Whether a call may use memory only to save time. */
+  get hasSpareMemory(): boolean {
+    return this.#memory.fill < SPARE_SHARE;
   }
 
   begin(method: string): void {

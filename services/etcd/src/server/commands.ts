@@ -24,7 +24,7 @@ function addNumber(words: Word[], option: string, value: Int64): void {
   if (text !== "0") words.push(option, text);
 }
 
-/** The options that do not allow slices. */
+/** The options that choose or order keys by more than their names. */
 export function orderWords(request: RangeMessage): Word[] {
   const { sortOrder, sortTarget } = request;
   const isByKey = sortTarget === 0 && (sortOrder === 0 || sortOrder === 1);
@@ -36,7 +36,7 @@ export function orderWords(request: RangeMessage): Word[] {
   return words;
 }
 
-export function rangeWords(request: RangeMessage): Word[] {
+function rangeWords(request: RangeMessage): Word[] {
   const words = [...keyWords(request), ...orderWords(request)];
   addNumber(words, "LIMIT", request.limit);
   addNumber(words, "REVISION", request.revision);
@@ -102,7 +102,7 @@ const inner: Header = (revision) => ({ revision });
 export const keyValuesIn = (reply: Reply | undefined): object[] =>
   itemsIn(reply).map((item) => messageOf(keyValueIn(item)!));
 
-export function rangeResponse(reply: Reply, header: Header): object {
+function rangeResponse(reply: Reply, header: Header): object {
   const [revision, count, more, keyValues] = itemsIn(reply);
   return {
     header: header(numberIn(revision)),

@@ -6,7 +6,7 @@ import { decodeRequest, FIELDS_MAX, tooManyFields } from "../wire/decode.ts";
 import { Collector, type Splitter } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import { CODES, Status } from "../wire/status.ts";
-import type { EncodedList, Protocol } from "./call.ts";
+import type { ListFrame, ListSize, Protocol } from "./call.ts";
 
 /** A request over HTTP/1.1 or HTTP/2. */
 export interface HttpExchange {
@@ -67,17 +67,14 @@ export class Gateway implements Protocol {
     return Buffer.from(JSON.stringify(list).slice(1, -1));
   }
 
-  encode(message: object, list: EncodedList | undefined): readonly Uint8Array[] {
+  encode(message: object, list?: ListSize): ListFrame | undefined {
     this.#hasBegun ||= this.#exchange.begin(200);
-    if (!this.#hasBegun) return [];
+    if (!this.#hasBegun) return undefined;
     const [before, after] = this.#method.isStream ? ['{"result":', "}\n"] : ["", ""];
     const json = JSON.stringify(protojson.toJson(this.#method.response, message));
-    if (list === undefined || list.parts.length === 0) return [Buffer.from(before + json + after)];
+    if (list === undefined) return [Buffer.from(before + json + after)];
     // A response with a list has a header, so a comma belongs between them.
-    const start = Buffer.from(`${before}${json.slice(0, -1)},"${list.field}":[`);
-    const parts = [start, ...list.parts.flatMap((part) => [COMMA, part]).slice(1), Buffer.from(`]}${after}`)];
-    // Clients of streams expect each object in one chunk.
-    return this.#method.isStream ? [Buffer.concat(parts)] : parts;
+    return [Buffer.from(`${before}${json.slice(0, -1)},"${list.field}":[`), COMMA, Buffer.from(`]}${after}`)];
   }
 
   finish(last: Uint8Array | undefined, error: Status | undefined): void {

@@ -6,7 +6,7 @@ import { decodeRequest } from "../wire/decode.ts";
 import { FrameSplitter, frameHead } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import type { Status } from "../wire/status.ts";
-import type { EncodedList, Protocol } from "./call.ts";
+import type { ListFrame, ListSize, Protocol } from "./call.ts";
 
 /** As in etcd, a message may be somewhat larger than a request, and then gets the error that clients know. */
 const MESSAGE_BYTES_MAX = REQUEST_BYTES_MAX + 512 * 1024;
@@ -50,13 +50,12 @@ export class Grpc implements Protocol {
     return this.#method.response.encode({ [field]: items }).finish();
   }
 
-  encode(message: object, list: EncodedList | undefined): readonly Uint8Array[] {
+  encode(message: object, list?: ListSize): ListFrame | undefined {
     const stream = this.output;
-    if (isGone(stream)) return [];
+    if (isGone(stream)) return undefined;
     if (!stream.headersSent) stream.respond(HEADERS, WITH_TRAILERS);
-    const [start, parts] = [this.#method.response.encode(message).finish(), list?.parts ?? []];
-    const length = parts.reduce((sum, part) => sum + part.length, start.length);
-    return [Buffer.concat([frameHead(length), start]), ...parts];
+    const start = this.#method.response.encode(message).finish();
+    return [Buffer.concat([frameHead(start.length + (list?.bytes ?? 0)), start])];
   }
 
   finish(last: Uint8Array | undefined, error: Status | undefined): void {

@@ -55,7 +55,7 @@ export function keepSignedIn({ call, caller, server: { access } }: Context): voi
   call.onOver(access.onRevoked(caller.user, revoked));
 }
 
-export const messageOf = (found: KeyValue): object => ({
+export const messageOf = (found: KeyValue): { readonly key: Buffer; readonly [field: string]: unknown } => ({
   ...found,
   key: bytesOfText(found.key),
   value: bytesOfText(found.value),

@@ -12,7 +12,10 @@ import type { Context } from "./handler.ts";
 export type SlicedRange = Pick<
   RangeMessage,
   "countOnly" | "key" | "keysOnly" | "limit" | "rangeEnd" | "revision" | "serializable"
->;
+> & {
+  /** With these options of `ETCD.RANGE`, the limit applies to each slice. */
+  readonly order?: readonly Word[];
+};
 
 export interface RangeSummary {
   /** The revision of the store when the read began. */
@@ -24,6 +27,7 @@ export interface RangeSummary {
 interface Slice {
   readonly revision: number;
   readonly count: number;
+  readonly more: boolean;
   readonly keyValues: Reply;
   readonly next: ByteString | undefined;
 }
@@ -34,22 +38,23 @@ export async function readInSlices(
   context: Context,
   take: (keyValues: Reply, isLast: boolean) => Promise<void> | void,
 ): Promise<RangeSummary> {
-  const { countOnly, key, keysOnly, rangeEnd, serializable } = request;
+  const { countOnly, key, keysOnly, order, rangeEnd, serializable } = request;
   const [limit, wanted] = [numberOf(request.limit), numberOf(request.revision)];
   let left = countOnly ? 0 : limit > 0 ? Math.min(limit, Number.MAX_SAFE_INTEGER) : Infinity;
   const read = (from: Word, revision: Word, consistency: Consistency): Promise<Slice> => {
     const options = left === 0 ? ["COUNTONLY"] : left === Infinity ? [] : ["LIMIT", left];
     if (keysOnly) options.push("KEYSONLY");
-    return readSlice(context, [from, "END", rangeEnd, "REVISION", revision, ...options], consistency);
+    return readSlice(context, [from, "END", rangeEnd, "REVISION", revision, ...options, ...(order ?? [])], consistency);
   };
   let slice = await read(key, request.revision.toString(), serializable ? "stale" : "linearizable");
   const { revision } = slice;
   const at = wanted > 0 ? wanted : revision;
-  let count = 0;
+  let [count, isCut] = [0, false];
   for (;;) {
     const taken = itemsIn(slice.keyValues).length;
     count += slice.count;
-    left -= taken;
+    isCut ||= slice.more;
+    if (order === undefined) left -= taken;
     if (taken > 0) await take(slice.keyValues, left === 0 || slice.next === undefined);
     if (slice.next === undefined) break;
     if (left === 0) {
@@ -59,19 +64,20 @@ export async function readInSlices(
     await nextTurn(context);
     slice = await read(slice.next, at, "stale");
   }
-  return { revision, count, more: !countOnly && limit > 0 && count > limit };
+  return { revision, count, more: order === undefined ? !countOnly && limit > 0 && count > limit : isCut };
 }
 
 export const isCompacted = (error: unknown): boolean =>
   (error as Error).message === statusOf(errors.compacted().reply).message;
 
 async function readSlice({ caller }: Context, words: readonly Word[], consistency: Consistency): Promise<Slice> {
-  const [revision, count, , keyValues, next] = itemsIn(
+  const [revision, count, more, keyValues, next] = itemsIn(
     await caller.run(["ETCD.RANGE", ...words, "SLICE"], consistency),
   );
   return {
     revision: numberIn(revision),
     count: numberIn(count),
+    more: numberIn(more) === 1,
     keyValues: keyValues!,
     next: textIn(next) || undefined,
   };

@@ -2,14 +2,16 @@ import { createMetrics } from "@quorate/replica/open";
 import { call, type ServerHost } from "@quorate/server";
 import { atEnd } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
-import { createSoloReplica } from "@quorate/test-kit/solo-replica";
+import { createSoloReplica, type SoloOptions } from "@quorate/test-kit/solo-replica";
 import { etcdModule } from "../../src/module/index.ts";
 import { type EtcdSettings, startEtcdServer } from "../../src/server/etcd-server.ts";
 import { TestClient } from "../client.ts";
 
+type Options = EtcdSettings & Partial<Pick<ServerHost, "tls">> & Pick<SoloOptions, "config">;
+
 /** A server on one replica in memory, with one client. Both end with the test, which fails if the server has logged an error. */
-export async function openServer({ tls, ...settings }: EtcdSettings & Partial<Pick<ServerHost, "tls">> = {}) {
-  const replica = createSoloReplica({ modules: [etcdModule] });
+export async function openServer({ config = {}, tls, ...settings }: Options = {}) {
+  const replica = createSoloReplica({ modules: [etcdModule], config });
   const { instruments } = createMetrics();
   const host = testHost(replica, { instruments, tls });
   const errors: unknown[] = [];
