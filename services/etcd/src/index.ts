@@ -2,9 +2,17 @@
 import { commaList, MEMBER_ADDRESSES, type Service } from "@quorate/server";
 import { z } from "zod";
 import { etcdModule } from "./module/index.ts";
+import { DEFAULT_OPERATIONS, OPERATIONS_MAX } from "./module/requests.ts";
+import { DEFAULT_REQUEST_BYTES, REQUEST_BYTES_MAX } from "./module/words.ts";
 import type { EtcdSettings } from "./server/etcd-server.ts";
 
 export type { EtcdSettings };
+
+const countSchema = (min: number, max: number): z.ZodType =>
+  z
+    .int({ error: "give a whole number" })
+    .min(min, { error: `give ${min} or more` })
+    .max(max, { error: `give ${max} or less` });
 
 export const etcdService: Service<"etcd", EtcdSettings> = {
   name: "etcd",
@@ -39,6 +47,22 @@ export const etcdService: Service<"etcd", EtcdSettings> = {
           .min(0.1, { error: "give 0.1 or more" })
           .max(86_400, { error: "give 86400 or less" }),
         default: "5",
+      },
+      {
+        key: "request",
+        help: "size of a request, as etcd's --max-request-bytes",
+        value: "BYTES",
+        fromText: Number,
+        schema: countSchema(1024, REQUEST_BYTES_MAX),
+        default: String(DEFAULT_REQUEST_BYTES),
+      },
+      {
+        key: "operations",
+        help: "operations of a transaction, as etcd's --max-txn-ops",
+        value: "COUNT",
+        fromText: Number,
+        schema: countSchema(1, OPERATIONS_MAX),
+        default: String(DEFAULT_OPERATIONS),
       },
     ],
     async start({ settings, ...host }) {

@@ -68,6 +68,7 @@ describe("loadConfig", () => {
       "http.others": ["x=h:1", "y=h:2", "z=h:3"],
       "etcd.others": ["x=h:1", "y=h:2", "z=h:3"],
       "etcd.hosts": ["one", "two", "three"],
+      "etcd.request": ["2000", "3000", "4000"],
       "http.hosts": ["one", "two", "three"],
       "http.origins": ["https://one", "chrome-extension://two", "moz-extension://3-a"],
       "backup.s3.url": ["s3://one", "s3://two/a", "s3://three/a/"],

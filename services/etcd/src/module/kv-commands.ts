@@ -14,7 +14,7 @@ export function printedColor(start: string, value: string, modRevision: number):
   return start + lines.join(`\n${" ".repeat(start.length)}`);
 }
 
-const CLAUSES = "[IF count key [END end] VERSION|CREATE|MOD|VALUE|LEASE =|!=|<|> operand] ...";
+const CLAUSES = "[OPERATIONS count] [IF count key [END end] VERSION|CREATE|MOD|VALUE|LEASE =|!=|<|> operand] ...";
 
 export const kvCommands: readonly CommandDefinition[] = [
   {
@@ -68,7 +68,7 @@ export const kvCommands: readonly CommandDefinition[] = [
     flags: ["write", "grows", "changes-no-keys"],
     keys: NO_KEYS,
     summary:
-      "Runs the operations of THEN if all comparisons hold, and otherwise those of ELSE, in one revision. Each clause begins with the number of its words. An operation is RANGE, PUT, DELETE or TXN with the arguments of that command. Returns the revision, 1 if the comparisons hold, and the replies.",
+      "Runs the operations of THEN if all comparisons hold, and otherwise those of ELSE, in one revision. Each clause begins with the number of its words. An operation is RANGE, PUT, DELETE or TXN with the arguments of that command. OPERATIONS changes the limit of 128 clauses of each kind, up to 10,000. Returns the revision, 1 if the comparisons hold, and the replies.",
     syntax: `ETCD.TXN ${CLAUSES} [THEN count operation] ... [ELSE count operation] ...`,
     examples: [
       {

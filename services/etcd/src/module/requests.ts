@@ -13,7 +13,10 @@ export const COMPARE_TARGETS = ["VERSION", "CREATE", "MOD", "VALUE", "LEASE"] as
 export const COMPARE_RESULTS = ["=", ">", "<", "!="] as const;
 
 /** etcd's default. A transaction inside another one gets what the outer one leaves. */
-export const OPERATIONS_MAX = 128;
+export const DEFAULT_OPERATIONS = 128;
+export const OPERATIONS_MAX = 10_000;
+/** Of transactions inside each other. */
+const DEPTH_MAX = 128;
 
 export interface RangeRequest {
   readonly kind: "RANGE";
@@ -132,14 +135,21 @@ export function parseDelete(words: Words, mayBeLazy = false): DeleteRequest {
   return { kind: "DELETE", range, wantsPrevious, isLazy };
 }
 
-export function parseTxn(words: Words, operationsMax: number = OPERATIONS_MAX): TxnRequest {
+export function parseTxn(words: Words): TxnRequest {
+  const operationsMax = words.takes("OPERATIONS") ? words.integer() : DEFAULT_OPERATIONS;
+  if (operationsMax < 1 || operationsMax > OPERATIONS_MAX) throw syntaxError();
+  return parseClauses(words, operationsMax, 0);
+}
+
+function parseClauses(words: Words, operationsMax: number, depth: number): TxnRequest {
+  if (depth > DEPTH_MAX) throw errors.tooManyOperations();
   const clauses = { IF: [] as Words[], THEN: [] as Words[], ELSE: [] as Words[] };
   let most = 0;
   while (!words.isDone) {
     most = Math.max(most, clauses[words.oneOf(["IF", "THEN", "ELSE"])].push(words.counted()));
     if (most > operationsMax) throw errors.tooManyOperations();
   }
-  const parse = (clause: Words): Request => parseOperation(clause, operationsMax - most);
+  const parse = (clause: Words): Request => parseOperation(clause, operationsMax - most, depth + 1);
   const comparisons = clauses.IF.map(parseComparison);
   return { kind: "TXN", comparisons, success: clauses.THEN.map(parse), failure: clauses.ELSE.map(parse) };
 }
@@ -151,9 +161,9 @@ function parseComparison(words: Words): Comparison {
   return { range, target, result, operand };
 }
 
-function parseOperation(words: Words, operationsMax: number): Request {
+function parseOperation(words: Words, operationsMax: number, depth: number): Request {
   const kind = words.oneOf(["RANGE", "PUT", "DELETE", "TXN"]);
-  if (kind === "TXN") return parseTxn(words, operationsMax);
+  if (kind === "TXN") return parseClauses(words, operationsMax, depth);
   return kind === "RANGE" ? parseRange(words) : kind === "PUT" ? parsePut(words) : parseDelete(words);
 }
 

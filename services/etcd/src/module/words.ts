@@ -4,8 +4,10 @@ import { errors } from "./errors.ts";
 import { type KeyRange, rangeOf } from "./key-range.ts";
 import { KEY_BYTES_MAX } from "./store.ts";
 
-/** etcd's default limit for a request. */
-export const REQUEST_BYTES_MAX: number = 1.5 * 1024 * 1024;
+/** etcd's default. */
+export const DEFAULT_REQUEST_BYTES: number = 1.5 * 1024 * 1024;
+/** The highest setting of `etcd.request`. A page of events holds two such values. */
+export const REQUEST_BYTES_MAX: number = 8 * 1024 * 1024;
 
 const OPTION_BYTES_MAX = 16;
 

@@ -1,7 +1,7 @@
 // One call of a method, over gRPC or the gateway. It gives the handler the requests one by one, and counts its memory for its client.
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable, Writable } from "node:stream";
-import { REQUEST_BYTES_MAX } from "../module/words.ts";
+import type { RequestLimits } from "../wire/decode.ts";
 import type { Splitter } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import { etcdError, Status } from "../wire/status.ts";
@@ -28,6 +28,7 @@ export interface Protocol {
   /** It closes when the client has the whole response, or is gone. */
   readonly output: Writable;
   readonly splitter: Splitter;
+  readonly limits: RequestLimits;
   /** Returns the request, and its size in the encoding of gRPC. Throws if the bytes are invalid. */
   decode(bytes: Buffer): readonly [request: unknown, bytes: number];
   encodeList(field: string, items: readonly object[]): Uint8Array;
@@ -108,6 +109,10 @@ export class Call {
     return this.#protocol.format;
   }
 
+  get limits(): RequestLimits {
+    return this.#protocol.limits;
+  }
+
   get isCongested(): boolean {
     return this.#unsentBytes > CONGESTED_BYTES;
   }
@@ -135,7 +140,7 @@ export class Call {
     if (this.#isPaused && !this.hasRequest) this.#pause(false);
     if (bytes === undefined) return undefined;
     const [request, size] = this.#decode(bytes);
-    if (size > REQUEST_BYTES_MAX) throw new Status("INVALID", "etcdserver: request is too large");
+    if (size > this.limits.bytesMax) throw new Status("INVALID", "etcdserver: request is too large");
     return request as Request;
   }
 

@@ -1,7 +1,7 @@
 // Turns the requests of the KV service into commands, and the replies into responses.
 import type { Reply } from "@quorate/machine";
 import { errors } from "../module/errors.ts";
-import { COMPARE_RESULTS, COMPARE_TARGETS, OPERATIONS_MAX, SORT_ORDERS, SORT_TARGETS } from "../module/requests.ts";
+import { COMPARE_RESULTS, COMPARE_TARGETS, SORT_ORDERS, SORT_TARGETS } from "../module/requests.ts";
 import { itemsIn, keyValueIn, numberIn } from "../replies.ts";
 import type {
   CompareMessage,
@@ -60,8 +60,8 @@ export const deleteWords = (request: DeleteMessage): Word[] => [
 ];
 
 /** Adds the clauses to `words`. */
-export function addTxnWords(words: Word[], { compare, failure, success }: TxnMessage): Word[] {
-  if (Math.max(compare.length, success.length, failure.length) > OPERATIONS_MAX)
+export function addTxnWords(words: Word[], { compare, failure, success }: TxnMessage, operationsMax: number): Word[] {
+  if (Math.max(compare.length, success.length, failure.length) > operationsMax)
     throw statusOf(errors.tooManyOperations().reply);
   const addClause = (keyword: string, add: () => void): void => {
     const at = words.push(keyword, 0);
@@ -69,8 +69,8 @@ export function addTxnWords(words: Word[], { compare, failure, success }: TxnMes
     words[at - 1] = words.length - at;
   };
   for (const comparison of compare) addClause("IF", () => words.push(...compareWords(comparison)));
-  for (const operation of success) addClause("THEN", () => addOperation(words, operation));
-  for (const operation of failure) addClause("ELSE", () => addOperation(words, operation));
+  for (const operation of success) addClause("THEN", () => addOperation(words, operation, operationsMax));
+  for (const operation of failure) addClause("ELSE", () => addOperation(words, operation, operationsMax));
   return words;
 }
 
@@ -86,11 +86,12 @@ function compareWords(comparison: CompareMessage): Word[] {
 function addOperation(
   words: Word[],
   { requestDeleteRange, requestPut, requestRange, requestTxn }: OperationMessage,
+  operationsMax: number,
 ): void {
   if (requestRange !== null) words.push("RANGE", ...rangeWords(requestRange));
   else if (requestPut !== null) words.push("PUT", ...putWords(requestPut));
   else if (requestDeleteRange !== null) words.push("DELETE", ...deleteWords(requestDeleteRange));
-  else if (requestTxn !== null && words.push("TXN")) addTxnWords(words, requestTxn);
+  else if (requestTxn !== null && words.push("TXN")) addTxnWords(words, requestTxn, operationsMax);
   else throw statusOf(errors.keyNotFound().reply);
 }
 

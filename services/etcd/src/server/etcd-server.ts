@@ -21,6 +21,7 @@ import {
   SiteGuard,
 } from "@quorate/server";
 import { Watches } from "../watch/watches.ts";
+import { type RequestLimits, requestLimits } from "../wire/decode.ts";
 import { bytesOfText } from "../wire/messages.ts";
 import { HEALTH_METHODS, METHODS, type Method } from "../wire/schema.ts";
 import { etcdError, Status } from "../wire/status.ts";
@@ -48,6 +49,10 @@ export interface EtcdSettings {
   readonly others?: ReadonlyMap<string, Listen> | undefined;
   /** Seconds between two notifications of progress. */
   readonly progress?: number | undefined;
+  /** The size of a request in bytes. */
+  readonly request?: number | undefined;
+  /** Comparisons of a transaction, and operations of each of its branches. */
+  readonly operations?: number | undefined;
   readonly limits?: Partial<ClientLimits> | undefined;
 }
 
@@ -88,6 +93,7 @@ class EtcdServer implements ClientServer {
   readonly #clients: Clients;
   readonly #listener: Listener;
   readonly #guard: SiteGuard;
+  readonly #requestLimits: RequestLimits;
   readonly #logger: Logger;
   readonly #requests: Counter;
   readonly #refused: (reason: string, client: string) => void;
@@ -109,6 +115,7 @@ class EtcdServer implements ClientServer {
       logger.warn({ server: this.name, reason, remote }, "refused a request");
     };
     this.#logger = logger;
+    this.#requestLimits = requestLimits(options.request, options.operations);
     this.#clients = new Clients({ ...DEFAULT_LIMITS, ...options.limits }, options.nextClientId, this.#refused);
     this.#guard = new SiteGuard({ service: this.name, host: listen.host, hosts });
     this.#listener = new Listener({
@@ -223,7 +230,7 @@ class EtcdServer implements ClientServer {
 
   #serveGrpc(request: Request, stream: ServerHttp2Stream): void {
     const method = request.method === "POST" ? BY_PATH.get(request.path) : undefined;
-    if (method !== undefined) void this.#serve(request, method, new Grpc(stream, method));
+    if (method !== undefined) void this.#serve(request, method, new Grpc(stream, method, this.#requestLimits));
     else refuseStream(stream, new Status("UNIMPLEMENTED", `unknown method ${request.path.slice(0, 200)}`));
   }
 
@@ -240,7 +247,7 @@ class EtcdServer implements ClientServer {
     } else if (path === "/metrics" && request.method === "GET") void this.#serveMetrics(request, exchange);
     else if (method === undefined) sendError(exchange, new Status("NOTFOUND", "Not Found"));
     else if (request.method !== "POST") sendError(exchange, new Status("UNIMPLEMENTED", "Method Not Allowed"));
-    else void this.#serve(request, method, new Gateway(exchange, method));
+    else void this.#serve(request, method, new Gateway(exchange, method, this.#requestLimits));
   }
 
   /** The check of the host name keeps web pages from using the access of their browser's machine. They send an `Origin` with a POST. */

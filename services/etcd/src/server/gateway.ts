@@ -1,8 +1,7 @@
 // etcd's JSON gateway: the methods of gRPC as POST requests. A stream is a sequence of JSON objects in both directions.
 import type { Readable, Writable } from "node:stream";
 import protojson from "protobufjs/ext/protojson.js";
-import { REQUEST_BYTES_MAX } from "../module/words.ts";
-import { decodeRequest, FIELDS_MAX, tooManyFields } from "../wire/decode.ts";
+import { decodeRequest, type RequestLimits, tooManyFields } from "../wire/decode.ts";
 import { Collector, type Splitter } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import { CODES, Status } from "../wire/status.ts";
@@ -15,9 +14,6 @@ export interface HttpExchange {
   /** Writes the headers of a response, by default one in JSON. Returns false if the client is gone. */
   begin(status: number, type?: string): boolean;
 }
-
-/** Room for the largest request in base64. */
-const OBJECT_BYTES_MAX = 2 * REQUEST_BYTES_MAX;
 
 const HTTP_STATUSES: ReadonlyMap<number, number> = new Map([
   [CODES.CANCELED, 499],
@@ -44,13 +40,16 @@ export class Gateway implements Protocol {
   readonly format = "json";
   readonly input: Readable;
   readonly output: Writable;
-  readonly splitter: Splitter = new ObjectSplitter();
+  readonly splitter: Splitter;
+  readonly limits: RequestLimits;
   readonly #exchange: HttpExchange;
   readonly #method: Method;
   #hasBegun = false;
 
-  constructor(exchange: HttpExchange, method: Method) {
+  constructor(exchange: HttpExchange, method: Method, limits: RequestLimits) {
     ({ input: this.input, output: this.output } = this.#exchange = exchange);
+    this.splitter = new ObjectSplitter(limits);
+    this.limits = limits;
     this.#method = method;
   }
 
@@ -59,7 +58,7 @@ export class Gateway implements Protocol {
     const message = protojson.fromJson(request, parseExactly(bytes.toString()), { ignoreUnknownFields: true });
     // The handlers then get the same types as from gRPC.
     const encoded = request.encode(message).finish();
-    return [decodeRequest(request, encoded), encoded.length];
+    return [decodeRequest(request, encoded, this.limits), encoded.length];
   }
 
   encodeList(field: string, items: readonly object[]): Uint8Array {
@@ -103,18 +102,24 @@ const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE, LIST] = Buffer.from('"\\{} [');
 
 /** Finds the end of each object by its braces. `JSON.parse` checks the rest. A body without an object counts as `{}`. */
 class ObjectSplitter implements Splitter {
+  readonly #limits: RequestLimits;
   readonly #rest = new Collector();
   #depth = 0;
   #values = 0;
   #place: "structure" | "string" | "escape" = "structure";
   #hasObject = false;
 
+  constructor(limits: RequestLimits) {
+    this.#limits = limits;
+  }
+
   push(chunk: Buffer): Buffer[] {
     const objects: Buffer[] = [];
     let length = this.#rest.bytes.length;
     this.#rest.add(chunk);
     for (let at = 0; at < chunk.length; at++) {
-      if (++length > OBJECT_BYTES_MAX) throw new Status("INVALID", "etcdserver: request is too large");
+      // Room for the largest request in base64.
+      if (++length > 2 * this.#limits.bytesMax) throw new Status("INVALID", "etcdserver: request is too large");
       if (!this.#endsObject(chunk[at]!)) continue;
       objects.push(this.#rest.take(length));
       [length, this.#values, this.#hasObject] = [0, 0, true];
@@ -130,7 +135,7 @@ class ObjectSplitter implements Splitter {
   #endsObject(byte: number): boolean {
     // Each value but the outermost one follows one of these bytes.
     const precedesValue = this.#place === "structure" && (byte === OPEN || byte === LIST || byte === COMMA[0]);
-    if (precedesValue && ++this.#values > 2 * FIELDS_MAX) throw tooManyFields();
+    if (precedesValue && ++this.#values > 2 * this.#limits.fieldsMax) throw tooManyFields(this.#limits.fieldsMax);
     if (this.#place === "escape") this.#place = "string";
     else if (this.#place === "string")
       this.#place = byte === BACKSLASH ? "escape" : byte === QUOTE ? "structure" : "string";

@@ -1,15 +1,14 @@
 // gRPC over one stream of HTTP/2.
 import { constants, type ServerHttp2Stream } from "node:http2";
 import { utf8 } from "@quorate/machine";
-import { REQUEST_BYTES_MAX } from "../module/words.ts";
-import { decodeRequest } from "../wire/decode.ts";
+import { decodeRequest, type RequestLimits } from "../wire/decode.ts";
 import { FrameSplitter, frameHead } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import type { Status } from "../wire/status.ts";
 import type { ListFrame, ListSize, Protocol } from "./call.ts";
 
 /** As in etcd, a message may be somewhat larger than a request, and then gets the error that clients know. */
-const MESSAGE_BYTES_MAX = REQUEST_BYTES_MAX + 512 * 1024;
+const EXCESS_BYTES = 512 * 1024;
 
 const HEADERS = { ":status": 200, "content-type": "application/grpc" };
 const WITH_TRAILERS = { waitForTrailers: true, sendDate: false };
@@ -33,16 +32,19 @@ export class Grpc implements Protocol {
   readonly format = "grpc";
   readonly input: ServerHttp2Stream;
   readonly output: ServerHttp2Stream;
-  readonly splitter: FrameSplitter = new FrameSplitter(MESSAGE_BYTES_MAX);
+  readonly splitter: FrameSplitter;
+  readonly limits: RequestLimits;
   readonly #method: Method;
 
-  constructor(stream: ServerHttp2Stream, method: Method) {
+  constructor(stream: ServerHttp2Stream, method: Method, limits: RequestLimits) {
     this.input = this.output = stream;
+    this.splitter = new FrameSplitter(limits.bytesMax + EXCESS_BYTES);
+    this.limits = limits;
     this.#method = method;
   }
 
   decode(bytes: Buffer): readonly [unknown, number] {
-    return [decodeRequest(this.#method.request, bytes), bytes.length];
+    return [decodeRequest(this.#method.request, bytes, this.limits), bytes.length];
   }
 
   /** Two messages in a row are one message with the items of both. */

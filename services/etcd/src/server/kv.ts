@@ -31,7 +31,8 @@ async function txn(request: TxnMessage, { call, caller, server }: Context): Prom
   const isRead = operations.every(({ requestRange }) => requestRange !== null);
   // etcd also answers comparisons without operations from its own state. Here they are linearizable.
   const isStale = isRead && operations.length > 0 && operations.every((each) => each.requestRange!.serializable);
-  const words = addTxnWords([isRead ? "ETCD.TXN_RO" : "ETCD.TXN"], request);
+  const { operationsMax } = call.limits;
+  const words = addTxnWords([isRead ? "ETCD.TXN_RO" : "ETCD.TXN", "OPERATIONS", operationsMax], request, operationsMax);
   call.hold(WORD_BYTES * words.length);
   return txnResponse(request, await caller.run(words, isStale ? "stale" : undefined), server.header);
 }

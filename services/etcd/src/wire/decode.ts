@@ -1,16 +1,39 @@
 // Decodes a request with a limit on its fields. A field of two bytes becomes an object, so the size of a request does not bound its memory.
 import protobuf from "protobufjs/light.js";
+import { DEFAULT_OPERATIONS } from "../module/requests.ts";
+import { DEFAULT_REQUEST_BYTES } from "../module/words.ts";
 import { bufferOf } from "./messages.ts";
 import { Status } from "./status.ts";
 
-/** The largest transaction without inner ones has about 5,000 fields. */
-export const FIELDS_MAX = 8192;
+export interface RequestLimits {
+  readonly bytesMax: number;
+  /** Comparisons of a transaction, and operations of each of its branches. */
+  readonly operationsMax: number;
+  readonly fieldsMax: number;
+}
 
-export const tooManyFields = (): Status =>
-  new Status("INVALID", `the request has more than ${FIELDS_MAX} fields; divide it into several requests`);
+/** A comparison and two operations have about 40 fields at most. */
+const FIELDS_PER_OPERATION = 64;
+
+/** The defaults are those of etcd. */
+export function requestLimits(
+  bytesMax: number = DEFAULT_REQUEST_BYTES,
+  operationsMax: number = DEFAULT_OPERATIONS,
+): RequestLimits {
+  return { bytesMax, operationsMax, fieldsMax: FIELDS_PER_OPERATION * Math.max(DEFAULT_OPERATIONS, operationsMax) };
+}
+
+export const tooManyFields = (fieldsMax: number): Status =>
+  new Status("INVALID", `the request has more than ${fieldsMax} fields; divide it into several requests`);
 
 class CountingReader extends protobuf.BufferReader {
+  readonly #fieldsMax: number;
   #fields = 0;
+
+  constructor(bytes: Buffer, fieldsMax: number) {
+    super(bytes);
+    this.#fieldsMax = fieldsMax;
+  }
 
   override tag(): number {
     this.#count(1);
@@ -26,9 +49,9 @@ class CountingReader extends protobuf.BufferReader {
 
   #count(fields: number): void {
     this.#fields += fields;
-    if (this.#fields > FIELDS_MAX) throw tooManyFields();
+    if (this.#fields > this.#fieldsMax) throw tooManyFields(this.#fieldsMax);
   }
 }
 
-export const decodeRequest = (type: protobuf.Type, bytes: Uint8Array): unknown =>
-  type.decode(new CountingReader(bufferOf(bytes)));
+export const decodeRequest = (type: protobuf.Type, bytes: Uint8Array, { fieldsMax }: RequestLimits): unknown =>
+  type.decode(new CountingReader(bufferOf(bytes), fieldsMax));

@@ -1,6 +1,6 @@
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
-import { EVERYTHING, type Json } from "../client.ts";
+import { EVERYTHING, eventsOf, type Json } from "../client.ts";
 import { putsOf } from "../model.ts";
 import { openServer } from "./open-server.ts";
 
@@ -150,4 +150,23 @@ it("a large deletion returns the number of its keys, and other writes continue m
   await waitUntil(() => replica.submissions.length > 30);
   expect([await client.put("k02999", "new"), await client.values()]).toEqual([33, ["new"]]);
   expect(await deletion).toMatchObject({ header: { revision: "32" }, deleted: "3000" });
+});
+
+it("the settings raise the limits of requests and of transactions", async () => {
+  const { client, url } = await openServer({ request: 4_000_000, operations: 3000 });
+  const watch = await client.watch({ key: "a", prev_kv: true });
+  const value = "x".repeat(3_900_000);
+  await client.put("a", value);
+  const body = JSON.stringify({ key: btoa("a"), value: btoa(value) });
+  expect((await fetch(`${url}/v3/kv/put`, { method: "POST", body })).status).toBe(200);
+  expect((await eventsOf(watch, 2))[1].prev_kv.value.length).toBe(value.length);
+  const puts = (count: number) =>
+    Array.from({ length: count }, (_, at) => ({ request_put: { key: `k${at}`, value: "v" } }));
+  expect((await client.call("Txn", { success: puts(3000) })).responses).toHaveLength(3000);
+  const refusals = [
+    await client.attempt("Put", { key: "a", value: value + "x".repeat(100_000) }),
+    await client.attempt("Txn", { success: puts(3001) }),
+    await client.attempt("Txn", { success: [...puts(2000), { request_txn: { success: puts(1000) } }] }),
+  ];
+  expect(refusals.map(({ message }) => /too \w+/.exec(message)?.[0])).toEqual(["too large", "too many", "too many"]);
 });
