@@ -7,8 +7,8 @@ import { addTxnWords, deleteResponse, deleteWords, putResponse, putWords, txnRes
 import { type Context, type Handler, withRequest } from "./handler.ts";
 import { range, rangeStream } from "./ranges.ts";
 
-const COMPACTION_POLL_MS = 100;
-const DELETION_POLL_MS = 20;
+/** While a call waits for the steps of a compaction or a deletion. */
+const POLL_MS = 100;
 /** Memory of a word of a transaction besides its bytes, with its share of the decoded request. */
 const WORD_BYTES = 256;
 
@@ -16,8 +16,8 @@ const WORD_BYTES = 256;
 async function deleteRange(request: DeleteMessage, { call, caller, server }: Context): Promise<object> {
   const reply = await caller.run(["ETCD.DELETE", ...deleteWords(request), ...(request.prevKv ? [] : ["LAZY"])]);
   let [revision, deleted] = itemsIn(reply);
-  while (deleted?.kind === "null") {
-    await call.unlessOver(setTimeout(DELETION_POLL_MS));
+  for (let ms = 10; deleted?.kind === "null"; ms = Math.min(POLL_MS, 2 * ms)) {
+    await call.unlessOver(setTimeout(ms));
     // The deletion was applied. An error of this read must not say otherwise.
     deleted = await caller.run(["ETCD.DELETED", numberIn(revision)], "stale").catch(() => {
       throw etcdError("timedOut");
@@ -40,7 +40,7 @@ async function txn(request: TxnMessage, { call, caller, server }: Context): Prom
 async function compact(request: { revision: Int64; physical: boolean }, { call, caller, server }: Context) {
   const revision = numberIn(await caller.run(["ETCD.COMPACT", request.revision.toString()]));
   while (request.physical && !call.isOver) {
-    await setTimeout(COMPACTION_POLL_MS);
+    await setTimeout(POLL_MS);
     if (numberIn(fieldIn(await caller.run(["ETCD.STATUS"], "stale"), "compacting")) === 0) break;
   }
   return { header: server.header(revision) };
