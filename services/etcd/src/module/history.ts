@@ -15,7 +15,7 @@ import {
   U48_MAX,
   u48,
 } from "@quorate/machine";
-import { ALL_KEYS, contains, type KeyRange, rangeOf, UNBOUNDED } from "./key-range.ts";
+import { ALL_KEYS, contains, isOneKey, type KeyRange, rangeOf, UNBOUNDED } from "./key-range.ts";
 import { keyValue } from "./kv.ts";
 import { PUT_EXAMPLE, printedColor } from "./kv-commands.ts";
 import { Permits } from "./roles.ts";
@@ -96,7 +96,9 @@ function pageOf(store: Store, request: EventsRequest): [number, number, Reply[]]
     return [first + 1, 0, [array([bulk(pending.range.from), integer(first), bulk(pending.range.to ?? UNBOUNDED)])]];
   const last = Math.min(request.last, (pending?.revision ?? Infinity) - 1);
   if (last < first) return [first, skipped, events];
-  for (const change of store.changes(first, skipped, last)) {
+  // Each of many watches would otherwise read all changes of a large revision.
+  const own = skipped === 0 && isOneKey(range) ? store.loneChange(range.from, first, last) : undefined;
+  for (const change of own ?? store.changes(first, skipped, last)) {
     const fill = Math.max(scanned++ / PAGE_CHANGES, bytes / PAGE_BYTES);
     if (fill >= 2 || (change.number === 0 && (fill >= 1 || skipped > 0)))
       return [change.revision, change.number, events];

@@ -256,6 +256,14 @@ export class Store {
     return next;
   }
 
+  /** The changes of a key in some revisions, if the key has had at most one since `first`. Otherwise they need a scan. */
+  loneChange(key: ByteString, first: number, last: number): readonly Change[] | undefined {
+    const head = this.#head(key);
+    const change = head && this.#firstChangeAfter(head, first - 1);
+    if (change === undefined || change.revision > last) return [];
+    return change.position === head!.last.position ? [change] : undefined;
+  }
+
   /** The changes from a position to the end of a revision. `revision` must not be below the floor. */
   *changes(revision: number, number: number, last: number): Generator<Change> {
     const range = { from: positionOf(revision, number), to: u48(last + 1) };

@@ -88,3 +88,10 @@ it("a request for progress waits for a watch that is behind", () => {
   watcher.run();
   expect(watcher.progress).toEqual([17]);
 });
+
+it("a watch of one key reads its event without the other changes of that revision", () => {
+  const driver = new EtcdDriver({ config: { stepsPerQuery: 150 } });
+  driver.commit(putsOf("k", 100));
+  const eventsOf = (...range: readonly string[]) => driver.read("ETCD.EVENTS", ...range, "FROM", 2);
+  expect([eventsOf("k00050").kind, eventsOf("k00050", "END", "k00051").kind]).toEqual(["array", "error"]);
+});
