@@ -252,3 +252,31 @@ tests:
           - { labels: '{alertname="QuorateSlowDisk"}', value: 1 }
           - { labels: '{alertname="QuorateSlowWrites"}', value: 1 }
           - { labels: '{alertname="QuorateUnknownOutcomes"}', value: 1 }
+  - name: an etcd history grows quickly
+    interval: 5m
+    input_series:
+      - { series: 'quorate_etcd_history_bytes{instance="a"}', values: "0+1000x12" }
+      - { series: 'quorate_disk_free_bytes{instance="a"}', values: "50000-1000x12" }
+      - { series: 'quorate_etcd_history_bytes{instance="large"}', values: "0+1000x12" }
+      - { series: 'quorate_disk_free_bytes{instance="large"}', values: "500000-1000x12" }
+      - { series: 'quorate_etcd_history_bytes{instance="compacted"}', values: "0+1000x3 2000+1000x8" }
+      - { series: 'quorate_disk_free_bytes{instance="compacted"}', values: "50000-1000x12" }
+    alert_rule_test:
+      - eval_time: 45m
+        alertname: QuorateEtcdHistoryFillsDisk
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: Without a compaction, the etcd history fills the disk of a within 12 hours
+              description: Run `etcdctl compact`, or let the store compact itself with `ETCD.RETAIN`.
+              repair: docs/etcd.md#limit-the-history
+  - name: an upgrade is not finished
+    interval: 5m
+    input_series:
+      - { series: 'quorate_upgrade_open{job="quorate", instance="a"}', values: "0 1x30" }
+    promql_expr_test:
+      - { eval_time: 1h, expr: *firing, exp_samples: [] }
+      - eval_time: 140m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="QuorateUpgradeOpen"}', value: 1 }

@@ -136,6 +136,25 @@ groups:
           summary: The etcd history has grown for six hours without a compaction
           description: Run `etcdctl compact`, or let the store compact itself with `ETCD.RETAIN`.
           repair: docs/etcd.md#limit-the-history
+      - alert: QuorateEtcdHistoryFillsDisk
+        # etcd stops at its quota. This store has none, and a fast writer can fill the disk before the alert above fires.
+        expr: >-
+          deriv(quorate_etcd_history_bytes[30m]) * 12 * 3600 > quorate_disk_free_bytes
+          and resets(quorate_etcd_history_bytes[1h]) == 0
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: Without a compaction, the etcd history fills the disk of {{ $labels.instance }} within 12 hours
+          description: Run `etcdctl compact`, or let the store compact itself with `ETCD.RETAIN`.
+          repair: docs/etcd.md#limit-the-history
+      - alert: QuorateUpgradeOpen
+        expr: max by (job) (quorate_upgrade_open) == 1
+        for: 2h
+        labels: { severity: warning }
+        annotations:
+          summary: The upgrade of {{ $labels.job }} has been open for two hours, and its commands have fewer limits
+          description: Run `quorate level`. Upgrade the other members and raise the level, or return to the earlier version.
+          repair: docs/upgrades.md#limits-during-an-upgrade
       - alert: QuorateNotMonitored
         expr: absent(up{job=~"quorate.*"})
         for: 5m

@@ -135,6 +135,8 @@ export interface Stats {
   /** Outside of tenants. */
   readonly polls: PollStats;
   readonly tenants: readonly (Usage & { readonly name: string })[];
+  /** An upgrade is open, so the counters stop no command of the log. */
+  readonly isUpgrading: boolean;
   /** Clients need not sign in, although there are other users than `default`. */
   readonly isOpenBesideUsers: boolean;
   /** Undefined unless the cluster is guarded. The commands that this process has refused, by their author. */
@@ -335,6 +337,7 @@ export class Machine {
       suspended: meta.suspendedCount,
       polls: pollStats(this.#reader),
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
+      isUpgrading: this.isUpgrading,
       isOpenBesideUsers: users.isOpenBesideOthers,
       refusedCommands: guard.isOn ? guard.refused : undefined,
       rateLimitWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),

@@ -14,6 +14,7 @@ import {
   type MemoryUser,
   type Need,
   NO_SIGN_IN,
+  type Opening,
   type RunningReplica,
   type SignIn,
 } from "@quorate/server";
@@ -55,6 +56,8 @@ export interface ServerContext {
   /** Unread answers and queued commands. */
   readonly memory: ClientMemory;
   readonly refusals: RefusalLog;
+  /** Commands and sign-ins wait until it is over. */
+  readonly opening: Opening;
   /** The text of `/openapi.json`. */
   readonly openApi: () => string;
   readonly isClosing: () => boolean;

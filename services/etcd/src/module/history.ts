@@ -15,24 +15,37 @@ import {
   U48_MAX,
   u48,
 } from "@quorate/machine";
-import { ALL_KEYS, contains, type KeyRange, rangeOf } from "./key-range.ts";
+import { ALL_KEYS, contains, isOneKey, type KeyRange, rangeOf, UNBOUNDED } from "./key-range.ts";
 import { keyValue } from "./kv.ts";
 import { PUT_EXAMPLE, printedColor } from "./kv-commands.ts";
 import { Permits } from "./roles.ts";
-import { type Change, COMPACTION, NO_LEASE, openForReads, openForWrites, Store } from "./store.ts";
+import {
+  CHANGES_MAX,
+  type Change,
+  COMPACTION,
+  DELETION,
+  deletedAt,
+  openForReads,
+  openForWrites,
+  RETENTION,
+  REVISION_MAX,
+  Store,
+} from "./store.ts";
 import { Words } from "./words.ts";
 
 /** After this much, a page of events ends with its revision. After twice as much, it ends inside the revision. */
 const PAGE_CHANGES = 256;
 const PAGE_BYTES = 384 * 1024;
 const VERSIONS_MAX = 100;
+const MS_BY_UNIT = { SECONDS: 1000, MINUTES: 60_000, HOURS: 3_600_000 };
+const RETAINED_MS_MAX = 100_000 * MS_BY_UNIT.HOURS;
 
 export const compactions: DeadlineKind = {
   name: COMPACTION,
   run(context, { id }, itemsMax) {
     const store = new Store(context);
     const { state } = store;
-    state.floor = Math.max(state.floor, Math.min(readU48(id, 0), state.compacted));
+    state.floor = Math.max(state.floor, store.withoutPending(Math.min(readU48(id, 0), state.compacted)));
     const items = store.removeGarbage(itemsMax);
     // All compactions share the deadline for the rest.
     if (store.hasGarbage) store.records.setDeadline(COMPACTION, u48(0), context.time);
@@ -41,21 +54,51 @@ export const compactions: DeadlineKind = {
   },
 };
 
+export const deletions: DeadlineKind = {
+  name: DELETION,
+  run(context, _, itemsMax) {
+    const store = new Store(context);
+    const items = store.continueDeletion(itemsMax);
+    if (store.state.deletions.length > 0) store.records.setDeadline(DELETION, "", context.time);
+    store.save();
+    return { items };
+  },
+};
+
+/** Compacts the revision that was the newest one when the time of `ETCD.RETAIN` began. */
+export const retentions: DeadlineKind = {
+  name: RETENTION,
+  run(context, { id }) {
+    const [store, revision] = [new Store(context), readU48(id, 0)];
+    if (id !== u48(revision) + store.retention || revision <= store.state.compacted) return;
+    store.compact(revision);
+    store.save();
+  },
+};
+
 interface EventsRequest {
   readonly range: KeyRange;
   readonly first: number;
   readonly skipped: number;
   readonly last: number;
-  readonly form: "KEYSONLY" | "PREVIOUS" | undefined;
+  readonly form: "KEYSONLY" | "PREVIOUS" | "SEEK" | undefined;
 }
 
 /** The position after the page, and its events. */
-function pageOf(store: Store, { first, form, last, range, skipped }: EventsRequest): [number, number, Reply[]] {
+function pageOf(store: Store, request: EventsRequest): [number, number, Reply[]] {
+  const { first, form, range, skipped } = request;
   const { meter } = store.context;
   const events: Reply[] = [];
   let [scanned, bytes] = [0, 0];
+  if (form === "SEEK") return [store.seek(range, first), 0, events];
+  const pending = store.pendingIn(range, first);
+  if (pending?.revision === first && form === "KEYSONLY" && first <= request.last)
+    return [first + 1, 0, [array([bulk(pending.range.from), integer(first), bulk(pending.range.to ?? UNBOUNDED)])]];
+  const last = Math.min(request.last, (pending?.revision ?? Infinity) - 1);
   if (last < first) return [first, skipped, events];
-  for (const change of store.changes(first, skipped, last)) {
+  // Each of many watches would otherwise read all changes of a large revision.
+  const own = skipped === 0 && isOneKey(range) ? store.loneChange(range.from, first, last) : undefined;
+  for (const change of own ?? store.changes(first, skipped, last)) {
     const fill = Math.max(scanned++ / PAGE_CHANGES, bytes / PAGE_BYTES);
     if (fill >= 2 || (change.number === 0 && (fill >= 1 || skipped > 0)))
       return [change.revision, change.number, events];
@@ -81,16 +124,7 @@ function eventOf(store: Store, change: Change, form: EventsRequest["form"]): rea
     const { value, version } = store.read(key, place);
     return keyValue(version, value);
   };
-  const deleted = {
-    key,
-    position,
-    version: 0,
-    createRevision: 0,
-    modRevision: revision,
-    lease: NO_LEASE,
-    valueBytes: 0,
-  };
-  const after = isDeletion ? keyValue(deleted, "") : at(position);
+  const after = isDeletion ? keyValue(deletedAt(key, position), "") : at(position);
   if (form !== "PREVIOUS" || replaced === "") return [after, NULL];
   // A transaction can change a key twice. Both events then show the key as it was before the transaction.
   const previous = readU48(replaced, 0) < revision ? replaced : store.find(key, revision - 1)?.position;
@@ -105,6 +139,43 @@ function openForCompaction(context: CommandContext, command: string): Store {
 const UPDATE = { run: "ETCD.PUT color blue", reply: "1) (integer) 3\n2) (nil)" };
 
 export const historyCommands: readonly CommandDefinition[] = [
+  {
+    name: "ETCD.DELETED",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: NO_KEYS,
+    summary:
+      "Returns the number of keys of an `ETCD.DELETE` with LAZY that has not returned that number; null while the deletion is pending. The store knows the last 256 such deletions.",
+    syntax: "ETCD.DELETED revision",
+    examples: [
+      {
+        run: "ETCD.DELETED 2",
+        reply:
+          "(error) UNAVAILABLE the number of keys of this deletion is not known; only recent large deletions have one",
+      },
+    ],
+    run(context, args) {
+      const count = openForReads(context).deletedCount(new Words(args).integer());
+      return count === undefined ? NULL : integer(count);
+    },
+  },
+  {
+    name: "ETCD.BUMP",
+    arity: 2,
+    flags: ["write", "dangerous", "changes-no-keys"],
+    keys: NO_KEYS,
+    summary:
+      "Adds a number to the revision and discards the history, so that each watch ends. A restore does that by itself; use the command if the clock of the restore was behind. The user must be allowed to write all keys. Returns the revision.",
+    syntax: "ETCD.BUMP revisions",
+    examples: [PUT_EXAMPLE, { run: "ETCD.BUMP 1000", reply: "(integer) 1002" }],
+    run(context, args) {
+      const [store, revisions] = [openForCompaction(context, "ETCD.BUMP"), new Words(args).integer()];
+      if (revisions < 2 || store.state.revision + revisions > REVISION_MAX) throw syntaxError();
+      store.bump(revisions);
+      store.save();
+      return integer(store.state.revision);
+    },
+  },
   {
     name: "ETCD.COMPACT",
     arity: 2,
@@ -135,8 +206,8 @@ export const historyCommands: readonly CommandDefinition[] = [
     flags: ["readonly"],
     keys: NO_KEYS,
     summary:
-      "Reads a page of the changes of a key or a range. Returns the revision, the revision of the last compaction, the values of FROM and SKIP for the next page, and the events; null if they are gone. An event has the key after the change, with the version 0 if it was deleted, and with PREVIOUS the key before. With KEYSONLY, it has only the name and the revision.",
-    syntax: "ETCD.EVENTS key [END end] [FROM revision [SKIP changes]] [TO revision] [PREVIOUS | KEYSONLY]",
+      "Reads a page of the changes of a key or a range. Returns the revision, the revision of the last compaction, the values of FROM and SKIP for the next page, and the events; null if they are gone. An event has the key after the change, with the version 0 if it was deleted, and with PREVIOUS the key before. With KEYSONLY, it has only the name and the revision. A page ends before a large deletion that is pending; with KEYSONLY, that deletion is one event with the end of its range as a third item. SEEK returns no events, and passes over revisions in which a few keys have not changed.",
+    syntax: "ETCD.EVENTS key [END end] [FROM revision [SKIP changes]] [TO revision] [PREVIOUS | KEYSONLY | SEEK]",
     examples: [
       PUT_EXAMPLE,
       {
@@ -152,9 +223,9 @@ export const historyCommands: readonly CommandDefinition[] = [
       const first = words.takes("FROM") ? words.integer() : revision + 1;
       const skipped = words.takes("SKIP") ? words.integer() : 0;
       const last = Math.min(revision, words.takes("TO") ? words.integer() : revision);
-      const form = words.isDone ? undefined : words.oneOf(["PREVIOUS", "KEYSONLY"]);
+      const form = words.isDone ? undefined : words.oneOf(["PREVIOUS", "KEYSONLY", "SEEK"]);
       words.end();
-      if (first < 0 || skipped < 0 || skipped >= 2 ** 24) throw syntaxError();
+      if (first < 0 || skipped < 0 || skipped >= CHANGES_MAX) throw syntaxError();
       new Permits(context, "ETCD.EVENTS").check(range, "read");
       const [next, number, events] =
         first < floor ? [first, skipped, undefined] : pageOf(store, { range, first, skipped, last, form });
@@ -192,17 +263,23 @@ export const historyCommands: readonly CommandDefinition[] = [
   },
   {
     name: "ETCD.RETAIN",
-    arity: 2,
+    arity: -2,
     flags: ["write", "dangerous", "changes-no-keys"],
     keys: NO_KEYS,
     summary:
-      "Makes the store compact itself, and keep at least so many revisions. With 0, the default, it keeps all until `ETCD.COMPACT`. The user must be allowed to write all keys.",
-    syntax: "ETCD.RETAIN revisions",
-    examples: [{ run: "ETCD.RETAIN 10000", reply: "OK" }],
+      "Makes the store compact itself, and keep at least this many revisions, or with a unit those of this much time. Each call replaces the earlier setting. With 0, the default, it keeps all until `ETCD.COMPACT`. The user must be allowed to write all keys.",
+    syntax: "ETCD.RETAIN count [SECONDS|MINUTES|HOURS]",
+    examples: [
+      { run: "ETCD.RETAIN 10000", reply: "OK" },
+      { run: "ETCD.RETAIN 30 SECONDS", reply: "OK" },
+    ],
     run(context, args) {
-      const [store, revisions] = [openForCompaction(context, "ETCD.RETAIN"), new Words(args).integer()];
-      if (revisions < 0 || revisions > U48_MAX) throw syntaxError();
-      store.state.retained = revisions;
+      const [store, words] = [openForCompaction(context, "ETCD.RETAIN"), new Words(args)];
+      const count = words.integer();
+      const unitMs = words.isDone ? 0 : MS_BY_UNIT[words.oneOf(["SECONDS", "MINUTES", "HOURS"])];
+      words.end();
+      if (count < 0 || count > U48_MAX || count * unitMs > RETAINED_MS_MAX) throw syntaxError();
+      Object.assign(store.state, { retained: unitMs === 0 ? count : 0, retainedMs: count * unitMs, notedAt: 0 });
       store.save();
       return OK;
     },
@@ -213,24 +290,25 @@ export const historyCommands: readonly CommandDefinition[] = [
     flags: ["readonly", "fast"],
     keys: NO_KEYS,
     summary:
-      "Describes the store: its revision, that of the last compaction, whether the space of that compaction is free, the setting of `ETCD.RETAIN`, the number of keys, the bytes of keys and leases, the bytes of all values and events, and the phase of an import.",
+      "Describes the store: its revision, that of the last compaction, whether the space of that compaction is free, the revisions and the seconds of `ETCD.RETAIN`, the number of keys including those that pending deletions have not reached, the bytes of keys and leases, the bytes of all values and events, and the phase of an import.",
     syntax: "ETCD.STATUS",
     examples: [
       {
         run: "ETCD.STATUS",
         reply: [
           ' 1) "revision"\n 2) (integer) 1\n 3) "compacted"\n 4) (integer) -1\n 5) "compacting"\n 6) (integer) 0',
-          ' 7) "retained"\n 8) (integer) 0\n 9) "keys"\n10) (integer) 0\n11) "key-bytes"\n12) (integer) 0',
-          '13) "history-bytes"\n14) (integer) 0\n15) "phase"\n16) "serving"',
+          ' 7) "retained"\n 8) (integer) 0\n 9) "retained-seconds"\n10) (integer) 0\n11) "keys"\n12) (integer) 0',
+          '13) "key-bytes"\n14) (integer) 0\n15) "history-bytes"\n16) (integer) 0\n17) "phase"\n18) "serving"',
         ].join("\n"),
       },
     ],
     run(context) {
-      const { bytes, hasGarbage, state } = new Store(context);
-      const { compacted, floor, keyCount: keys, retained, revision } = state;
-      const compacting = Number(hasGarbage || floor < compacted);
+      const { bytes, state } = new Store(context);
+      const { compacted, keyCount: keys, oldest, retained, retainedMs, revision } = state;
+      const compacting = Number(oldest < compacted);
       const sizes = { "key-bytes": bytes.current, "history-bytes": bytes.history };
-      const numbers = Object.entries({ revision, compacted, compacting, retained, keys, ...sizes });
+      const retention = { retained, "retained-seconds": retainedMs / 1000 };
+      const numbers = Object.entries({ revision, compacted, compacting, ...retention, keys, ...sizes });
       const entries = numbers.map(([name, value]) => [bulk(name), integer(value)] as const);
       return { kind: "map", entries: [...entries, [bulk("phase"), bulk(state.phase)]] };
     },

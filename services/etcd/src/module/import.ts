@@ -6,16 +6,14 @@ import { errors } from "./errors.ts";
 import { ALL_KEYS } from "./key-range.ts";
 import { Leases, TTL_MAX, TTL_MIN } from "./leases.ts";
 import { Permits } from "./roles.ts";
-import { NO_LEASE, positionOf, Store } from "./store.ts";
+import { NO_LEASE, REVISION_MAX, Store } from "./store.ts";
 import { Words } from "./words.ts";
-
-/** Leaves room for thousands of restores, and for centuries of writes. */
-const REVISION_MAX = 2 ** 47;
 
 function begin(store: Store, revision: number): Reply {
   const { state } = store;
   if (revision < 1 || revision > REVISION_MAX) throw errors.importOrder();
-  const isUsed = state.keyCount > 0 || state.revision > revision || new Leases(store).ids().next().done !== true;
+  const isAhead = !store.isNew && state.revision > revision;
+  const isUsed = state.keyCount > 0 || isAhead || new Leases(store).ids().next().done !== true;
   if (state.phase === "serving" && isUsed) throw errors.notEmpty();
   store.clear(revision);
   state.phase = "copying";
@@ -32,9 +30,8 @@ function readKey(words: Words) {
 }
 
 /** The times of a lease follow at the end of the import. */
-function attach(leases: Leases, key: string, from: string, to: string): void {
-  if (to !== NO_LEASE && leases.find(to) === undefined) leases.grant(to, TTL_MIN);
-  leases.move(key, from, to);
+function ensureLease(leases: Leases, id: string): void {
+  if (id !== NO_LEASE && leases.find(id) === undefined) leases.grant(id, TTL_MIN);
 }
 
 const STEPS = {
@@ -44,10 +41,8 @@ const STEPS = {
       const { key, lease, modRevision, version } = fields;
       const fits = store.state.phase === "copying" && version > 0 && modRevision <= store.state.revision;
       if (!fits || store.find(key) !== undefined) throw errors.importOrder();
-      store.write({ ...fields, position: positionOf(modRevision, 0), valueBytes: value.length }, value);
-      store.state.keyCount++;
-      store.context.access.audit("etcd.put", key);
-      attach(leases, key, NO_LEASE, lease);
+      store.copy(fields, value);
+      ensureLease(leases, lease);
     }
   },
   EVENTS(store, words, leases) {
@@ -60,11 +55,10 @@ const STEPS = {
         store.endRevision();
         state.revision = modRevision - 1;
       }
-      const before = store.find(key);
       if (numbers.version > 0) store.put(key, value, lease, numbers);
-      else if (before !== undefined) store.delete(before);
+      else if (store.find(key) !== undefined) store.delete(key);
       else throw errors.importOrder();
-      attach(leases, key, before?.lease ?? NO_LEASE, numbers.version > 0 ? lease : NO_LEASE);
+      if (numbers.version > 0) ensureLease(leases, lease);
     }
   },
   LEASES(_, words, leases) {

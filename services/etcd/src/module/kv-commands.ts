@@ -14,7 +14,7 @@ export function printedColor(start: string, value: string, modRevision: number):
   return start + lines.join(`\n${" ".repeat(start.length)}`);
 }
 
-const CLAUSES = "[IF count key [END end] VERSION|CREATE|MOD|VALUE|LEASE =|!=|<|> operand] ...";
+const CLAUSES = "[OPERATIONS count] [IF count key [END end] VERSION|CREATE|MOD|VALUE|LEASE =|!=|<|> operand] ...";
 
 export const kvCommands: readonly CommandDefinition[] = [
   {
@@ -23,11 +23,11 @@ export const kvCommands: readonly CommandDefinition[] = [
     flags: ["write", "changes-no-keys"],
     keys: NO_KEYS,
     summary:
-      "Deletes a key, or the keys from it to before `end`. The end `\\x00` means all further keys. Returns the revision, the number of deleted keys, and with PREVIOUS those keys.",
-    syntax: "ETCD.DELETE key [END end] [PREVIOUS]",
+      "Deletes a key, or the keys from it to before `end`. The end `\\x00` means all further keys. Returns the revision, the number of deleted keys, and with PREVIOUS those keys. With LAZY, the command does little work for any number of keys: they are gone at once, but later commits write their events. The number is then null, and `ETCD.DELETED` returns it.",
+    syntax: "ETCD.DELETE key [END end] [PREVIOUS | LAZY]",
     examples: [PUT_EXAMPLE, { run: "ETCD.DELETE a END z", reply: "1) (integer) 3\n2) (integer) 1\n3) (empty array)" }],
     onlyRemoves: () => true,
-    run: (context, args) => runRequest(context, "ETCD.DELETE", parseDelete(new Words(args))),
+    run: (context, args) => runRequest(context, "ETCD.DELETE", parseDelete(new Words(args), true)),
   },
   {
     name: "ETCD.PUT",
@@ -49,7 +49,7 @@ export const kvCommands: readonly CommandDefinition[] = [
     flags: ["readonly"],
     keys: NO_KEYS,
     summary:
-      "Reads a key or a range, now or at a revision. Returns the revision, the number of keys in the range, 1 if the limit has left keys out, and the keys. With SLICE, it reads and counts only a short part of the range, and also returns the key at which the rest begins.",
+      "Reads a key or a range, now or at a revision. Returns the revision, the number of keys in the range, 1 if the limit has left keys out, and the keys. With SLICE, it reads, counts and sorts only a short part of the range, and also returns the key at which the rest begins.",
     syntax:
       "ETCD.RANGE key [END end] [REVISION revision] [LIMIT count] [SORT KEY|VERSION|CREATE|MOD|VALUE NONE|ASCEND|DESCEND] [KEYSONLY] [COUNTONLY] [MINMOD | MAXMOD | MINCREATE | MAXCREATE revision] ... [SLICE]",
     examples: [
@@ -68,7 +68,7 @@ export const kvCommands: readonly CommandDefinition[] = [
     flags: ["write", "grows", "changes-no-keys"],
     keys: NO_KEYS,
     summary:
-      "Runs the operations of THEN if all comparisons hold, and otherwise those of ELSE, in one revision. Each clause begins with the number of its words. An operation is RANGE, PUT, DELETE or TXN with the arguments of that command. Returns the revision, 1 if the comparisons hold, and the replies.",
+      "Runs the operations of THEN if all comparisons hold, and otherwise those of ELSE, in one revision. Each clause begins with the number of its words. An operation is RANGE, PUT, DELETE or TXN with the arguments of that command. OPERATIONS changes the limit of 128 clauses of each kind, up to 10,000. Returns the revision, 1 if the comparisons hold, and the replies.",
     syntax: `ETCD.TXN ${CLAUSES} [THEN count operation] ... [ELSE count operation] ...`,
     examples: [
       {

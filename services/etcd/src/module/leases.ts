@@ -1,6 +1,16 @@
 // Leases. The end of a lease deletes its keys in one revision.
 //
-// A renewal changes only the record of the lease. Its deadline stays, and moves when it finds that the lease has time left.
+// Time without a quorum must not count against a lease, because its holder cannot renew it then. So leases have their own clock: log
+// time without the pauses of the cluster. The clock has one deadline, its tick. If a tick is late, the cluster has made no commit
+// meanwhile, and the clock stands still for that time.
+//
+// A tick follows after a quarter of the time that the first lease has left. So only a small part of an outage counts, and an idle
+// cluster with long leases makes few commits. Each tick advances the clock, so leases also end in a cluster whose ticks are all late.
+//
+// Records of the kind `etcd`, after the prefix of the store:
+//   c                     the clock, while there is a lease
+//   l lease               a lease
+//   d end lease           the leases in the order of their ends
 import {
   array,
   type ByteString,
@@ -11,7 +21,7 @@ import {
   integer,
   NO_KEYS,
   type Reply,
-  sized,
+  readU48,
   Unpacker,
   u48,
   varint,
@@ -26,27 +36,29 @@ import { Words } from "./words.ts";
 export const TTL_MIN = 2;
 export const TTL_MAX = 9_000_000_000;
 
-/** One deadline deletes all keys of a lease, so their size has a limit. It allows 10,000 keys of 290 bytes. */
-const LEASE_BYTES_MAX = 4 * 1024 * 1024;
-const BYTES_PER_KEY = 128;
-
-/** If a deadline is later than this, the cluster has not served renewals either. */
-const OUTAGE_MS = 2000;
+/** The shortest time between two ticks. A tick that is later than this shows a pause. */
+const TICK_MS = 250;
 /** During an import, the source ends the leases. */
 const IMPORT_PAUSE_MS = 5000;
+const END_BYTES = 6;
+const EVERY_END = { from: "", to: undefined };
 
 interface Lease {
   readonly id: ByteString;
   /** In seconds. */
-  ttl: number;
-  endsAt: number;
-  /** The time of its deadline. */
-  checkAt: number;
-  /** It has got its time again after an outage, and was not renewed since. */
-  isExtended: boolean;
-  /** Of its keys. */
-  bytes: number;
+  readonly ttl: number;
+  /** On the clock of the leases. */
+  readonly endsAt: number;
 }
+
+interface Clock {
+  /** Log time minus the time of this clock. */
+  readonly pausedMs: number;
+  /** In log time; 0 if there is no lease. */
+  readonly tickAt: number;
+}
+
+const untilTick = (leftMs: number): number => Math.min(leftMs, Math.max(TICK_MS, Math.floor(leftMs / 4)));
 
 export class Leases {
   readonly #store: Store;
@@ -59,8 +71,7 @@ export class Leases {
     const record = this.#store.records.get(this.#keyOf(id));
     if (record === undefined) return undefined;
     const from = new Unpacker(record);
-    const [ttl, endsAt, checkAt] = [from.varint(), from.u48(), from.u48()];
-    return { id, ttl, endsAt, checkAt, isExtended: from.varint() === 1, bytes: from.u48() };
+    return { id, ttl: from.varint(), endsAt: from.u48() };
   }
 
   existing(id: ByteString): Lease {
@@ -69,58 +80,55 @@ export class Leases {
     return lease;
   }
 
+  /** In the order of their ends, as in etcd. */
   *ids(): Generator<ByteString> {
-    for (const [id] of entriesOf(this.#store.records, this.#keyOf(""), ALL_KEYS)) yield id;
+    for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) yield key.slice(END_BYTES);
+  }
+
+  msLeft({ endsAt }: Lease): number {
+    return Math.max(0, endsAt + this.#clock.pausedMs - this.#store.context.now);
   }
 
   /** Creates the lease, or changes its times. */
   grant(id: ByteString, ttl: number, secondsLeft: number = ttl): void {
-    const endsAt = this.#store.context.start + 1000 * secondsLeft;
-    const before = this.find(id);
-    if (before !== undefined) this.#store.records.clearDeadline(leaseEnds.name, id, before.checkAt);
-    this.schedule({ id, ttl, endsAt, checkAt: 0, isExtended: false, bytes: before?.bytes ?? 0 }, endsAt);
+    const [{ context, records }, clock, before] = [this.#store, this.#clock, this.find(id)];
+    const endsAt = context.start - clock.pausedMs + 1000 * secondsLeft;
+    if (before !== undefined) records.delete(this.#endOf(before));
+    const lease = { id, ttl, endsAt };
+    records.put(this.#keyOf(id), varint(ttl) + u48(endsAt));
+    records.put(this.#endOf(lease), "");
+    const tickAt = context.start + untilTick(1000 * secondsLeft);
+    if (clock.tickAt === 0 || tickAt < clock.tickAt) this.#setClock({ ...clock, tickAt });
   }
 
-  renew(lease: Lease): void {
-    this.#write({ ...lease, endsAt: this.#store.context.start + 1000 * lease.ttl, isExtended: false });
-  }
-
-  /** For a lease without a deadline. */
-  schedule(lease: Lease, checkAt: number): void {
-    this.#store.records.setDeadline(leaseEnds.name, lease.id, checkAt);
-    this.#write({ ...lease, checkAt });
-  }
-
-  /** In order. */
-  *keysOf(id: ByteString): Generator<ByteString> {
-    for (const [key] of entriesOf(this.#store.records, this.#attachedTo(id), ALL_KEYS)) yield key;
-  }
-
-  /** Moves a key between leases, which exist or are `NO_LEASE`. */
-  move(key: ByteString, from: ByteString, to: ByteString): void {
-    if (from === to) return;
-    const { records } = this.#store;
-    if (from !== NO_LEASE) {
-      records.delete(this.#attachedTo(from) + key);
-      this.#count(from, -BYTES_PER_KEY - key.length);
+  /** Ends the leases whose time is over, and sets the next tick. Returns the number of deleted keys and leases. */
+  tick(at: number, itemsMax: number): number {
+    const [{ context, state }, clock] = [this.#store, this.#clock];
+    // An import has removed the clock of this deadline.
+    if (clock.tickAt !== at) return 0;
+    const { time } = context;
+    const pausedMs = clock.pausedMs + (time - at > TICK_MS ? time - at : 0);
+    let items = 0;
+    for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) {
+      const leftMs = Math.max(0, readU48(key, 0) + pausedMs - time);
+      const isImporting = state.phase !== "serving";
+      if (leftMs > 0 || items >= itemsMax || isImporting || this.#store.isBusy) {
+        this.#setClock({ pausedMs, tickAt: time + (isImporting ? IMPORT_PAUSE_MS : untilTick(leftMs)) });
+        break;
+      }
+      items += 1 + this.revoke(this.existing(key.slice(END_BYTES)));
     }
-    if (to !== NO_LEASE) {
-      records.put(this.#attachedTo(to) + key, "");
-      this.#count(to, BYTES_PER_KEY + key.length);
-    }
+    return items;
   }
 
-  /** Returns the number of deleted keys. */
-  revoke({ checkAt, id }: Lease): number {
-    const store = this.#store;
-    let count = 0;
-    for (const key of this.keysOf(id)) {
-      store.delete(store.find(key)!);
-      store.records.delete(this.#attachedTo(id) + key);
-      count++;
-    }
+  /** Returns the number of keys whose events it has written. */
+  revoke(lease: Lease): number {
+    const [store, { id }] = [this.#store, lease];
+    const count = store.deleteLazily(ALL_KEYS, id);
     store.records.delete(this.#keyOf(id));
-    store.records.clearDeadline(leaseEnds.name, id, checkAt);
+    store.records.delete(this.#endOf(lease));
+    if (this.ids().next().done === true) this.#setClock(undefined);
+    store.endRevision();
     store.save();
     return count;
   }
@@ -128,47 +136,42 @@ export class Leases {
   /** Using a lease affects all its keys. */
   check(permits: Permits, id: ByteString, access: "read" | "write"): void {
     if (id === NO_LEASE || permits.hasAll(access)) return;
-    for (const key of this.keysOf(id)) permits.check(rangeOf(key), access);
+    for (const key of this.#store.keysOf(id)) permits.check(rangeOf(key), access);
   }
 
-  #count(id: ByteString, bytes: number): void {
-    const lease = this.existing(id);
-    lease.bytes += bytes;
-    if (lease.bytes > LEASE_BYTES_MAX) throw errors.leaseFull(LEASE_BYTES_MAX, BYTES_PER_KEY);
-    this.#write(lease);
+  get #clock(): Clock {
+    const record = this.#store.records.get(`${this.#store.prefix}c`);
+    if (record === undefined) return { pausedMs: 0, tickAt: 0 };
+    const from = new Unpacker(record);
+    return { pausedMs: from.u48(), tickAt: from.u48() };
   }
 
-  #write({ bytes, checkAt, endsAt, id, isExtended, ttl }: Lease): void {
-    const record = varint(ttl) + u48(endsAt) + u48(checkAt) + varint(Number(isExtended)) + u48(bytes);
-    this.#store.records.put(this.#keyOf(id), record);
+  #setClock(clock: Clock | undefined): void {
+    const { prefix, records } = this.#store;
+    records.clearDeadline(leaseEnds.name, prefix, this.#clock.tickAt);
+    if (clock === undefined) records.delete(`${prefix}c`);
+    else {
+      records.put(`${prefix}c`, u48(clock.pausedMs) + u48(clock.tickAt));
+      records.setDeadline(leaseEnds.name, prefix, clock.tickAt);
+    }
+  }
+
+  get #ends(): ByteString {
+    return `${this.#store.prefix}d`;
+  }
+
+  #endOf({ endsAt, id }: Lease): ByteString {
+    return this.#ends + u48(endsAt) + id;
   }
 
   #keyOf(id: ByteString): ByteString {
     return `${this.#store.prefix}l${id}`;
   }
-
-  #attachedTo(id: ByteString): ByteString {
-    return `${this.#store.prefix}a${sized(id)}`;
-  }
 }
 
 export const leaseEnds: DeadlineKind = {
   name: "etcd.lease",
-  run(context, { at, id }, itemsMax) {
-    const [store, { time }] = [new Store(context), context];
-    const leases = new Leases(store);
-    const lease = leases.find(id);
-    // An import has removed the lease of this deadline.
-    if (lease?.checkAt !== at) return undefined;
-    if (store.state.phase !== "serving") leases.schedule(lease, time + IMPORT_PAUSE_MS);
-    else if (lease.endsAt > time) leases.schedule(lease, lease.endsAt);
-    else if (time - lease.endsAt > OUTAGE_MS && !lease.isExtended) {
-      const endsAt = time + 1000 * lease.ttl;
-      leases.schedule({ ...lease, endsAt, isExtended: true }, endsAt);
-    } else if (itemsMax === 0) leases.schedule({ ...lease, isExtended: true }, time);
-    else return { items: leases.revoke(lease) };
-    return undefined;
-  },
+  run: (context, { at }, itemsMax) => ({ items: new Leases(new Store(context)).tick(at, itemsMax) }),
 };
 
 function newId({ random }: CommandContext, leases: Leases): ByteString {
@@ -225,8 +228,8 @@ export const leaseCommands: readonly CommandDefinition[] = [
       words.end();
       if (wantsKeys) leases.check(new Permits(context, "ETCD.LEASE"), id, "read");
       const lease = leases.find(id);
-      const left = lease === undefined ? -1 : Math.max(0, Math.floor((lease.endsAt - context.now) / 1000));
-      const keys = wantsKeys ? Array.from(leases.keysOf(id), bulk) : [];
+      const left = lease === undefined ? -1 : Math.floor(leases.msLeft(lease) / 1000);
+      const keys = wantsKeys ? Array.from(store.keysOf(id), bulk) : [];
       return withRevision(store, integer(left), integer(lease?.ttl ?? 0), array(keys));
     },
   },
@@ -235,7 +238,7 @@ export const leaseCommands: readonly CommandDefinition[] = [
     arity: 1,
     flags: ["readonly"],
     keys: NO_KEYS,
-    summary: "Returns the revision and the ids of all leases.",
+    summary: "Returns the revision and the ids of all leases, in the order of their ends.",
     syntax: "ETCD.LEASES",
     examples: [GRANT, { run: "ETCD.LEASES", reply: '1) (integer) 1\n2) 1) "7"' }],
     run(context) {
@@ -263,7 +266,7 @@ export const leaseCommands: readonly CommandDefinition[] = [
         const lease = leases.find(words.lease());
         if (lease === undefined) return 0;
         leases.check(permits, lease.id, "write");
-        leases.renew(lease);
+        leases.grant(lease.id, lease.ttl);
         return lease.ttl;
       });
       return withRevision(store, array(seconds.map(integer)));

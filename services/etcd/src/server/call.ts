@@ -1,6 +1,7 @@
 // One call of a method, over gRPC or the gateway. It gives the handler the requests one by one, and counts its memory for its client.
+import type { IncomingHttpHeaders } from "node:http";
 import type { Readable, Writable } from "node:stream";
-import { REQUEST_BYTES_MAX } from "../module/words.ts";
+import type { RequestLimits } from "../wire/decode.ts";
 import type { Splitter } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import { etcdError, Status } from "../wire/status.ts";
@@ -12,6 +13,14 @@ export interface EncodedList {
   readonly parts: readonly Uint8Array[];
 }
 
+export interface ListSize {
+  readonly field: string;
+  readonly bytes: number;
+}
+
+/** The bytes before the parts of a list, between two of them, and after them. */
+export type ListFrame = readonly [start: Uint8Array, between?: Uint8Array, end?: Uint8Array];
+
 /** What differs between gRPC and the gateway. */
 export interface Protocol {
   readonly format: "grpc" | "json";
@@ -19,11 +28,12 @@ export interface Protocol {
   /** It closes when the client has the whole response, or is gone. */
   readonly output: Writable;
   readonly splitter: Splitter;
+  readonly limits: RequestLimits;
   /** Returns the request, and its size in the encoding of gRPC. Throws if the bytes are invalid. */
   decode(bytes: Buffer): readonly [request: unknown, bytes: number];
   encodeList(field: string, items: readonly object[]): Uint8Array;
-  /** Returns the bytes to write. Before the first ones, it writes the headers. */
-  encode(message: object, list: EncodedList | undefined): readonly Uint8Array[];
+  /** Returns the bytes to write; undefined if the client is gone. Before the first ones, it writes the headers. */
+  encode(message: object, list?: ListSize): ListFrame | undefined;
   /** Writes the last bytes and the status. */
   finish(last: Uint8Array | undefined, error: Status | undefined): void;
 }
@@ -38,9 +48,24 @@ const WAITING_MAX = 16;
 /** Above so many unsent bytes, a stream prepares no further response. */
 const CONGESTED_BYTES = 64 * 1024;
 
+/** etcd's limit, less some room for the header. */
+const RESPONSE_BYTES_MAX = 2 ** 31 - 1024;
+const NO_LIST: EncodedList = { field: "", parts: [] };
+
+const MS_BY_UNIT: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 };
+
+function timeoutOf({ "grpc-timeout": text }: IncomingHttpHeaders): number {
+  const [, count, unit] = /^(\d{1,8})([HMSmun])$/.exec(String(text)) ?? [];
+  return unit === undefined ? Infinity : Number(count) * MS_BY_UNIT[unit]!;
+}
+
 export class Call {
   readonly method: Method;
   readonly client: Client;
+  /** Without a quorum, the client wants an error instead of a delay. */
+  readonly needsLeader: boolean;
+  /** The monotonic time at which the client stops waiting. */
+  readonly dueAt: number;
   /** The call has its status, or the client is gone. */
   isOver = false;
   readonly #protocol: Protocol;
@@ -58,9 +83,11 @@ export class Call {
   /** The memory counts until the handler has ended, and the output has closed. */
   #holders = 2;
 
-  constructor(method: Method, client: Client, protocol: Protocol) {
+  constructor(method: Method, client: Client, protocol: Protocol, headers: IncomingHttpHeaders) {
     this.method = method;
     this.client = client;
+    this.needsLeader = (headers["hasleader"] ?? headers["grpc-metadata-hasleader"]) === "true";
+    this.dueAt = performance.now() + timeoutOf(headers);
     this.#protocol = protocol;
     const { input, output, splitter } = protocol;
     input.on("data", (chunk: Buffer) => this.#receive(chunk.length, () => splitter.push(chunk)));
@@ -80,6 +107,10 @@ export class Call {
 
   get format(): string {
     return this.#protocol.format;
+  }
+
+  get limits(): RequestLimits {
+    return this.#protocol.limits;
   }
 
   get isCongested(): boolean {
@@ -109,7 +140,7 @@ export class Call {
     if (this.#isPaused && !this.hasRequest) this.#pause(false);
     if (bytes === undefined) return undefined;
     const [request, size] = this.#decode(bytes);
-    if (size > REQUEST_BYTES_MAX) throw new Status("INVALID", "etcdserver: request is too large");
+    if (size > this.limits.bytesMax) throw new Status("INVALID", "etcdserver: request is too large");
     return request as Request;
   }
 
@@ -150,20 +181,42 @@ export class Call {
     this.client.hold(bytes);
   }
 
-  send(message: object, list?: EncodedList): void {
-    if (this.isOver) return;
-    for (const bytes of this.#protocol.encode(message, list)) {
-      const size = bytes.length + MESSAGE_BYTES;
-      this.#unsentBytes += size;
-      this.#protocol.output.write(bytes, () => this.#sent(size));
-      this.hold(size);
-    }
+  send(message: object, { field, parts }: EncodedList = NO_LIST): void {
+    const bytes = parts.reduce((sum, part) => sum + part.length, 0);
+    const frame = this.isOver ? undefined : this.#protocol.encode(message, bytes === 0 ? undefined : { field, bytes });
+    if (frame === undefined) return;
+    const [start, between, end] = frame;
+    const all = [start, ...parts.flatMap((part) => [between, part]).slice(1), end].filter((each) => each !== undefined);
+    // Clients of the gateway expect each object of a stream in one chunk.
+    for (const each of this.format === "json" ? [Buffer.concat(all)] : all) this.#write(each);
+  }
+
+  /** Sends one response at the pace of the client. `produce` gives `write` the parts of its list, which have `bytes` together. */
+  async sendLong(
+    message: object,
+    list: ListSize,
+    produce: (write: (part: Uint8Array) => Promise<void>) => Promise<void>,
+  ): Promise<void> {
+    if (list.bytes > RESPONSE_BYTES_MAX)
+      throw new Status(
+        "EXHAUSTED",
+        `grpc: trying to send message larger than max (${list.bytes} vs. ${RESPONSE_BYTES_MAX})`,
+      );
+    const frame = this.isOver ? undefined : this.#protocol.encode(message, list);
+    if (frame === undefined) throw etcdError("canceled");
+    let [before, between, end]: readonly (Uint8Array | undefined)[] = frame;
+    await produce(async (part) => {
+      for (const each of [before, part]) this.#write(each);
+      before = between;
+      await this.drained();
+    });
+    this.#write(end);
   }
 
   /** Ends the call, after a last response if there is one. Later calls have no effect. */
   finish(error?: Status, message?: object): void {
     if (this.isOver) return;
-    const [last] = message === undefined ? [] : this.#protocol.encode(message, undefined);
+    const last = message && this.#protocol.encode(message)?.[0];
     this.#stop();
     this.#protocol.finish(last, error);
     this.hold(last?.length ?? 0);
@@ -174,6 +227,14 @@ export class Call {
     if (--this.#holders > 0) return;
     this.client.hold(-this.#heldBytes);
     this.client.end();
+  }
+
+  #write(bytes: Uint8Array | undefined): void {
+    if (bytes === undefined || this.isOver) return;
+    const size = bytes.length + MESSAGE_BYTES;
+    this.#unsentBytes += size;
+    this.#protocol.output.write(bytes, () => this.#sent(size));
+    this.hold(size);
   }
 
   #decode(bytes: Buffer): readonly [unknown, number] {

@@ -26,7 +26,7 @@ const unsupported = (todo: string): Handler => withRequest(() => Promise.reject(
 
 async function memberList({ linearizable }: { readonly linearizable: boolean }, context: Context): Promise<object> {
   const { callers, memberId, replica, urls } = context.server;
-  if (linearizable) await callers.read(["USER.REVISION"]);
+  if (linearizable) await callers.read(context.call, ["USER.REVISION"]);
   const members = replica.epoch.members.map(async (member) => {
     const [peer, client] = [replica.addressOf(member), await urls.of(member, context.caller.user)];
     return {
@@ -53,6 +53,8 @@ async function status(_: unknown, { caller, server }: Context): Promise<object> 
     header: server.header(revision!),
     ...{ version: ETCD_VERSION, storageVersion: ETCD_VERSION, dbSize, dbSizeInUse: dbSize },
     ...{ raftIndex: replica.appliedIndex, raftAppliedIndex: replica.appliedIndex, raftTerm: epoch + 1 },
+    // Tenants learn nothing about the disk.
+    dbSizeQuota: caller.tenant === 0 ? server.quotaOf(dbSize) : undefined,
     leader: ready && leader !== Infinity ? memberId(leader) : 0,
     errors: ready ? [] : [etcdError("noQuorum").message, why],
     isLearner: replica.role !== "member",

@@ -1,7 +1,7 @@
 // Turns the requests of the KV service into commands, and the replies into responses.
 import type { Reply } from "@quorate/machine";
 import { errors } from "../module/errors.ts";
-import { COMPARE_RESULTS, COMPARE_TARGETS, OPERATIONS_MAX, SORT_ORDERS, SORT_TARGETS } from "../module/requests.ts";
+import { COMPARE_RESULTS, COMPARE_TARGETS, SORT_ORDERS, SORT_TARGETS } from "../module/requests.ts";
 import { itemsIn, keyValueIn, numberIn } from "../replies.ts";
 import type {
   CompareMessage,
@@ -24,7 +24,7 @@ function addNumber(words: Word[], option: string, value: Int64): void {
   if (text !== "0") words.push(option, text);
 }
 
-/** The options that do not allow slices. */
+/** The options that choose or order keys by more than their names. */
 export function orderWords(request: RangeMessage): Word[] {
   const { sortOrder, sortTarget } = request;
   const isByKey = sortTarget === 0 && (sortOrder === 0 || sortOrder === 1);
@@ -36,7 +36,7 @@ export function orderWords(request: RangeMessage): Word[] {
   return words;
 }
 
-export function rangeWords(request: RangeMessage): Word[] {
+function rangeWords(request: RangeMessage): Word[] {
   const words = [...keyWords(request), ...orderWords(request)];
   addNumber(words, "LIMIT", request.limit);
   addNumber(words, "REVISION", request.revision);
@@ -60,8 +60,8 @@ export const deleteWords = (request: DeleteMessage): Word[] => [
 ];
 
 /** Adds the clauses to `words`. */
-export function addTxnWords(words: Word[], { compare, failure, success }: TxnMessage): Word[] {
-  if (Math.max(compare.length, success.length, failure.length) > OPERATIONS_MAX)
+export function addTxnWords(words: Word[], { compare, failure, success }: TxnMessage, operationsMax: number): Word[] {
+  if (Math.max(compare.length, success.length, failure.length) > operationsMax)
     throw statusOf(errors.tooManyOperations().reply);
   const addClause = (keyword: string, add: () => void): void => {
     const at = words.push(keyword, 0);
@@ -69,8 +69,8 @@ export function addTxnWords(words: Word[], { compare, failure, success }: TxnMes
     words[at - 1] = words.length - at;
   };
   for (const comparison of compare) addClause("IF", () => words.push(...compareWords(comparison)));
-  for (const operation of success) addClause("THEN", () => addOperation(words, operation));
-  for (const operation of failure) addClause("ELSE", () => addOperation(words, operation));
+  for (const operation of success) addClause("THEN", () => addOperation(words, operation, operationsMax));
+  for (const operation of failure) addClause("ELSE", () => addOperation(words, operation, operationsMax));
   return words;
 }
 
@@ -86,11 +86,12 @@ function compareWords(comparison: CompareMessage): Word[] {
 function addOperation(
   words: Word[],
   { requestDeleteRange, requestPut, requestRange, requestTxn }: OperationMessage,
+  operationsMax: number,
 ): void {
   if (requestRange !== null) words.push("RANGE", ...rangeWords(requestRange));
   else if (requestPut !== null) words.push("PUT", ...putWords(requestPut));
   else if (requestDeleteRange !== null) words.push("DELETE", ...deleteWords(requestDeleteRange));
-  else if (requestTxn !== null && words.push("TXN")) addTxnWords(words, requestTxn);
+  else if (requestTxn !== null && words.push("TXN")) addTxnWords(words, requestTxn, operationsMax);
   else throw statusOf(errors.keyNotFound().reply);
 }
 
@@ -102,7 +103,7 @@ const inner: Header = (revision) => ({ revision });
 export const keyValuesIn = (reply: Reply | undefined): object[] =>
   itemsIn(reply).map((item) => messageOf(keyValueIn(item)!));
 
-export function rangeResponse(reply: Reply, header: Header): object {
+function rangeResponse(reply: Reply, header: Header): object {
   const [revision, count, more, keyValues] = itemsIn(reply);
   return {
     header: header(numberIn(revision)),

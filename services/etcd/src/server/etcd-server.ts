@@ -7,27 +7,31 @@ import {
   type ClientControls,
   type ClientServer,
   type Counter,
+  clientCertificate,
   countRefusals,
   HELD_BYTES_MAX,
   type Instruments,
   type Listen,
   type Logger,
   MemberUrls,
+  Opening,
   printAddress,
   type ServerHost,
   type ServerTls,
   SiteGuard,
 } from "@quorate/server";
 import { Watches } from "../watch/watches.ts";
+import { type RequestLimits, requestLimits } from "../wire/decode.ts";
 import { bytesOfText } from "../wire/messages.ts";
-import { METHODS, type Method } from "../wire/schema.ts";
+import { HEALTH_METHODS, METHODS, type Method } from "../wire/schema.ts";
 import { etcdError, Status } from "../wire/status.ts";
 import { AUTH, authenticate } from "./auth.ts";
 import { Call, type Protocol } from "./call.ts";
 import { Callers } from "./callers.ts";
 import { type ClientLimits, Clients } from "./clients.ts";
-import { CLUSTER, ETCD_VERSION } from "./cluster.ts";
+import { CLUSTER } from "./cluster.ts";
 import { Counts } from "./counts.ts";
+import { EtcdMetrics, METRICS_TYPE } from "./etcd-metrics.ts";
 import { Gateway, type HttpExchange, sendError, sendJson } from "./gateway.ts";
 import { Grpc, refuseStream } from "./grpc.ts";
 import { checkNeed, type Handler, keepSignedIn, readStale, type ServerParts, statusNumber } from "./handler.ts";
@@ -35,6 +39,7 @@ import { KV } from "./kv.ts";
 import { LEASES } from "./leases.ts";
 import { Listener, type Request } from "./listener.ts";
 import { LOCKS } from "./locks.ts";
+import { checkHealth, probe, watchHealth } from "./probes.ts";
 import { ClientStream, watch } from "./watch.ts";
 
 export interface EtcdSettings {
@@ -44,13 +49,23 @@ export interface EtcdSettings {
   readonly others?: ReadonlyMap<string, Listen> | undefined;
   /** Seconds between two notifications of progress. */
   readonly progress?: number | undefined;
+  /** The size of a request in bytes. */
+  readonly request?: number | undefined;
+  /** Comparisons of a transaction, and operations of each of its branches. */
+  readonly operations?: number | undefined;
   readonly limits?: Partial<ClientLimits> | undefined;
 }
 
 export interface EtcdServerOptions extends Omit<ServerHost, "settings">, EtcdSettings {}
 
 const HANDLERS: Readonly<Record<string, Handler>> = { ...KV, Watch: watch, ...LEASES, ...CLUSTER, ...AUTH, ...LOCKS };
-const BY_PATH = new Map([...METHODS.values()].map((method) => [method.path, method]));
+/** These need no sign-in. */
+const PUBLIC_HANDLERS: Readonly<Record<string, (server: ServerParts, call: Call) => Promise<object>>> = {
+  Authenticate: authenticate,
+  HealthCheck: checkHealth,
+  HealthWatch: watchHealth,
+};
+const BY_PATH = new Map([...METHODS.values(), ...HEALTH_METHODS].map((method) => [method.path, method]));
 const BY_GATEWAY_PATH = new Map(
   [...METHODS.values()].flatMap((method) => method.gatewayPaths.map((path) => [path, method] as const)),
 );
@@ -59,7 +74,7 @@ const BY_GATEWAY_PATH = new Map(
 const DEFAULT_LIMITS: ClientLimits = { connectionsMax: 16_384, heldBytesMax: Math.max(HELD_BYTES_MAX, 256 * 2 ** 20) };
 const WATCH_MS_PER_TURN = 4;
 const CHECK_MS = 1000;
-/** After so many checks without a quorum, streams that have asked for a leader end. Their clients then use another replica. */
+/** After so many checks without a quorum, calls that have asked for a leader end. Their clients then use another replica. */
 const CHECKS_WITHOUT_QUORUM = 3;
 const CLOSE_GRACE_MS = 2000;
 const REPORTED_WATCHES_MAX = 1000;
@@ -78,11 +93,14 @@ class EtcdServer implements ClientServer {
   readonly #clients: Clients;
   readonly #listener: Listener;
   readonly #guard: SiteGuard;
+  readonly #requestLimits: RequestLimits;
   readonly #logger: Logger;
   readonly #requests: Counter;
   readonly #refused: (reason: string, client: string) => void;
-  /** The calls that can last, and whether each has asked for a leader. */
-  readonly #lasting = new Map<Call, boolean>();
+  readonly #metrics = new EtcdMetrics();
+  readonly #opening = new Opening();
+  /** The calls that can last. */
+  readonly #lasting = new Set<Call>();
   readonly #stops: (() => void)[] = [];
   #openCalls = 0;
   #checksWithoutQuorum = 0;
@@ -97,11 +115,13 @@ class EtcdServer implements ClientServer {
       logger.warn({ server: this.name, reason, remote }, "refused a request");
     };
     this.#logger = logger;
+    this.#requestLimits = requestLimits(options.request, options.operations);
     this.#clients = new Clients({ ...DEFAULT_LIMITS, ...options.limits }, options.nextClientId, this.#refused);
     this.#guard = new SiteGuard({ service: this.name, host: listen.host, hosts });
     this.#listener = new Listener({
       tls,
       clients: this.#clients,
+      opening: this.#opening,
       onGrpc: (request, stream) => this.#serveGrpc(request, stream),
       onHttp: (request, exchange) => this.#serveHttp(request, exchange),
     });
@@ -109,13 +129,17 @@ class EtcdServer implements ClientServer {
     this.#parts = {
       replica,
       access,
-      callers: new Callers(replica, access, logger),
+      callers: new Callers(replica, access, logger, () => this.#lacksQuorum),
       watches: new Watches(
         (...read) => readStale(replica, ...read),
         () => (this.#pumping ??= setImmediate(() => this.#pump())),
       ),
       counts: new Counts(),
       urls: new MemberUrls({ replica, service: this.name, scheme, hostName: hosts[0], others }),
+      quotaOf: (bytes) => {
+        const freeBytes = instruments.figures(Infinity)?.freeBytes;
+        return freeBytes === undefined ? undefined : bytes + freeBytes;
+      },
       ...idsOf(replica),
     };
     const help = "Calls of etcd clients, by method and status code of gRPC.";
@@ -158,6 +182,7 @@ class EtcdServer implements ClientServer {
     );
     this.address = printAddress({ host, port });
     urls.open({ host: listen.host, port });
+    this.#opening.begin(replica, Infinity);
     const timers = [
       setInterval(() => this.#check(), CHECK_MS).unref(),
       setInterval(() => watches.reportProgress(), 1000 * progress).unref(),
@@ -166,6 +191,7 @@ class EtcdServer implements ClientServer {
       replica.onCommit(() => watches.changed()),
       () => timers.forEach(clearInterval),
       () => urls.close(),
+      () => this.#opening.end(),
     );
   }
 
@@ -176,7 +202,7 @@ class EtcdServer implements ClientServer {
   /** Returns the timer that ends the remaining connections. */
   dismiss(): NodeJS.Timeout {
     const clients = this.#clients.all;
-    for (const call of this.#lasting.keys()) call.finish(etcdError("stopped"));
+    for (const call of this.#lasting) call.finish(etcdError("stopped"));
     this.#listener.dismiss();
     return setTimeout(() => {
       for (const client of clients) client.close();
@@ -204,52 +230,65 @@ class EtcdServer implements ClientServer {
 
   #serveGrpc(request: Request, stream: ServerHttp2Stream): void {
     const method = request.method === "POST" ? BY_PATH.get(request.path) : undefined;
-    if (method !== undefined) void this.#serve(request, method, new Grpc(stream, method));
+    if (method !== undefined) void this.#serve(request, method, new Grpc(stream, method, this.#requestLimits));
     else refuseStream(stream, new Status("UNIMPLEMENTED", `unknown method ${request.path.slice(0, 200)}`));
   }
 
   #serveHttp(request: Request, exchange: HttpExchange): void {
     const { client, headers, path } = request;
     // Load balancers check the health under their own names, and the answers contain no data.
-    const probe = request.method === "GET" ? this.#probe(path) : undefined;
-    const refusal = this.#guard.refusal(headers, client.socket.localAddress);
+    const health = request.method === "GET" ? probe(this.#parts.replica, path, request.query) : undefined;
+    const refusal = this.#mayUseAnyHost(request) ? undefined : this.#guard.refusal(headers, client.socket.localAddress);
     const method = BY_GATEWAY_PATH.get(path.replace(/^\/v3beta\//, "/v3/"));
-    if (probe !== undefined) sendJson(exchange, ...probe);
+    if (health !== undefined) sendJson(exchange, ...health);
     else if (refusal !== undefined) {
       this.#refused(refusal.code, client.address);
       sendError(exchange, new Status("DENIED", refusal.message));
-    } else if (method === undefined) sendError(exchange, new Status("NOTFOUND", "Not Found"));
+    } else if (path === "/metrics" && request.method === "GET") void this.#serveMetrics(request, exchange);
+    else if (method === undefined) sendError(exchange, new Status("NOTFOUND", "Not Found"));
     else if (request.method !== "POST") sendError(exchange, new Status("UNIMPLEMENTED", "Method Not Allowed"));
-    else void this.#serve(request, method, new Gateway(exchange, method));
+    else void this.#serve(request, method, new Gateway(exchange, method, this.#requestLimits));
   }
 
-  #probe(path: string): [status: number, body: object] | undefined {
-    if (path === "/version")
-      return [200, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION, storage: ETCD_VERSION }];
-    if (path === "/livez") return [200, { health: "true", reason: "" }];
-    if (path !== "/health" && path !== "/readyz") return undefined;
-    const { ready, why } = this.#parts.replica.ready();
-    return [ready ? 200 : 503, { health: String(ready), reason: ready ? "" : why }];
+  /** The check of the host name keeps web pages from using the access of their browser's machine. They send an `Origin` with a POST. */
+  #mayUseAnyHost({ client, headers }: Request): boolean {
+    const { access, replica } = this.#parts;
+    const needsSignIn = replica.usersRevision !== undefined && access.anonymous === undefined;
+    return headers.origin === undefined && (needsSignIn || clientCertificate(client.socket)?.kind === "valid");
+  }
+
+  async #serveMetrics({ client, headers }: Request, exchange: HttpExchange): Promise<void> {
+    try {
+      const caller = await this.#parts.callers.identify(
+        { client, dueAt: 0, isOver: false, needsLeader: false },
+        headers,
+      );
+      if (caller.tenant !== 0) throw etcdError("denied");
+      const text = this.#metrics.print(this.#parts);
+      exchange.input.resume();
+      if (exchange.begin(200, METRICS_TYPE)) exchange.output.end(text);
+    } catch (error) {
+      sendError(exchange, error instanceof Status ? error : this.#reportDefect(error, "metrics"));
+    }
   }
 
   async #serve({ client, headers }: Request, method: Method, protocol: Protocol): Promise<void> {
     const [server, { name }] = [this.#parts, method];
-    const call = new Call(method, client, protocol);
-    const needsLeader = (headers["hasleader"] ?? headers["grpc-metadata-hasleader"]) === "true";
+    const call = new Call(method, client, protocol, headers);
     const isLasting = method.isStream || name === "Lock" || name === "Campaign";
-    if (isLasting) this.#lasting.set(call, needsLeader);
+    if (isLasting) this.#lasting.add(call);
     let code = 0;
     this.#openCalls++;
     try {
-      if (this.#closing !== undefined) throw etcdError("stopped");
-      if (needsLeader && this.#checksWithoutQuorum >= CHECKS_WITHOUT_QUORUM && !server.replica.ready().ready)
-        throw etcdError("noQuorum");
+      // The replica runs until its servers have closed, so it can still serve a short call.
+      if (isLasting && this.#closing !== undefined) throw etcdError("stopped");
+      if (call.needsLeader && this.#lacksQuorum) throw etcdError("noQuorum");
       if (server.access.open || server.access.anonymous !== undefined) this.#clients.admit(client);
       // A client can delay its request until its token has ended, or its user has another password.
       await call.arrived();
-      if (name === "Authenticate") call.finish(undefined, await authenticate(server, call));
+      if (name in PUBLIC_HANDLERS) call.finish(undefined, await PUBLIC_HANDLERS[name]!(server, call));
       else {
-        const context = { server, call, caller: await server.callers.identify(client, headers) };
+        const context = { server, call, caller: await server.callers.identify(call, headers) };
         this.#clients.admit(client);
         checkNeed(context);
         if (isLasting) keepSignedIn(context);
@@ -263,6 +302,7 @@ class EtcdServer implements ClientServer {
     this.#openCalls--;
     if (isLasting) this.#lasting.delete(call);
     call.release();
+    this.#metrics.count(method, code);
     this.#requests.inc({ method: name, code: String(code) });
   }
 
@@ -280,7 +320,7 @@ class EtcdServer implements ClientServer {
     } catch (error) {
       // A watch may have lost events. Its client knows its last revision, and continues from there.
       const { message } = this.#reportDefect(error, "Watch");
-      for (const call of this.#lasting.keys()) call.finish(new Status("UNAVAILABLE", message));
+      for (const call of this.#lasting) call.finish(new Status("UNAVAILABLE", message));
     }
     this.#pumping = hasWork ? setImmediate(() => this.#pump()) : undefined;
   }
@@ -289,15 +329,24 @@ class EtcdServer implements ClientServer {
     const { replica, watches } = this.#parts;
     watches.changed();
     this.#checksWithoutQuorum = replica.ready().ready ? 0 : this.#checksWithoutQuorum + 1;
-    if (this.#checksWithoutQuorum < CHECKS_WITHOUT_QUORUM) return;
-    for (const [call, needsLeader] of this.#lasting) if (needsLeader) call.finish(etcdError("noQuorum"));
+    if (!this.#lacksQuorum) return;
+    for (const call of this.#lasting) if (call.needsLeader) call.finish(etcdError("noQuorum"));
+  }
+
+  get #lacksQuorum(): boolean {
+    return this.#checksWithoutQuorum >= CHECKS_WITHOUT_QUORUM && !this.#parts.replica.ready().ready;
   }
 
   #addGauges(instruments: Instruments): void {
-    const { replica, watches } = this.#parts;
+    const { callers, replica, watches } = this.#parts;
     const lags = (): number[] => Array.from(watches.list(), ({ lag }) => lag);
     const gauges: readonly (readonly [name: string, help: string, read: () => number])[] = [
       ["calls", "Open calls of etcd clients.", () => this.#openCalls],
+      [
+        "waiting_calls",
+        "Calls of etcd clients that wait because the replica has refused them.",
+        () => callers.waitingCount,
+      ],
       [
         "held_bytes",
         "Memory for the calls, watches and unread responses of etcd clients.",

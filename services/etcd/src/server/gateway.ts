@@ -1,23 +1,19 @@
 // etcd's JSON gateway: the methods of gRPC as POST requests. A stream is a sequence of JSON objects in both directions.
 import type { Readable, Writable } from "node:stream";
 import protojson from "protobufjs/ext/protojson.js";
-import { REQUEST_BYTES_MAX } from "../module/words.ts";
-import { decodeRequest, FIELDS_MAX, tooManyFields } from "../wire/decode.ts";
+import { decodeRequest, type RequestLimits, tooManyFields } from "../wire/decode.ts";
 import { Collector, type Splitter } from "../wire/frames.ts";
 import type { Method } from "../wire/schema.ts";
 import { CODES, Status } from "../wire/status.ts";
-import type { EncodedList, Protocol } from "./call.ts";
+import type { ListFrame, ListSize, Protocol } from "./call.ts";
 
 /** A request over HTTP/1.1 or HTTP/2. */
 export interface HttpExchange {
   readonly input: Readable;
   readonly output: Writable;
-  /** Writes the headers of a response in JSON. Returns false if the client is gone. */
-  begin(status: number): boolean;
+  /** Writes the headers of a response, by default one in JSON. Returns false if the client is gone. */
+  begin(status: number, type?: string): boolean;
 }
-
-/** Room for the largest request in base64. */
-const OBJECT_BYTES_MAX = 2 * REQUEST_BYTES_MAX;
 
 const HTTP_STATUSES: ReadonlyMap<number, number> = new Map([
   [CODES.CANCELED, 499],
@@ -44,22 +40,25 @@ export class Gateway implements Protocol {
   readonly format = "json";
   readonly input: Readable;
   readonly output: Writable;
-  readonly splitter: Splitter = new ObjectSplitter();
+  readonly splitter: Splitter;
+  readonly limits: RequestLimits;
   readonly #exchange: HttpExchange;
   readonly #method: Method;
   #hasBegun = false;
 
-  constructor(exchange: HttpExchange, method: Method) {
+  constructor(exchange: HttpExchange, method: Method, limits: RequestLimits) {
     ({ input: this.input, output: this.output } = this.#exchange = exchange);
+    this.splitter = new ObjectSplitter(limits);
+    this.limits = limits;
     this.#method = method;
   }
 
   decode(bytes: Buffer): readonly [unknown, number] {
     const { request } = this.#method;
-    const message = protojson.fromJson(request, JSON.parse(bytes.toString()), { ignoreUnknownFields: true });
+    const message = protojson.fromJson(request, parseExactly(bytes.toString()), { ignoreUnknownFields: true });
     // The handlers then get the same types as from gRPC.
     const encoded = request.encode(message).finish();
-    return [decodeRequest(request, encoded), encoded.length];
+    return [decodeRequest(request, encoded, this.limits), encoded.length];
   }
 
   encodeList(field: string, items: readonly object[]): Uint8Array {
@@ -67,17 +66,14 @@ export class Gateway implements Protocol {
     return Buffer.from(JSON.stringify(list).slice(1, -1));
   }
 
-  encode(message: object, list: EncodedList | undefined): readonly Uint8Array[] {
+  encode(message: object, list?: ListSize): ListFrame | undefined {
     this.#hasBegun ||= this.#exchange.begin(200);
-    if (!this.#hasBegun) return [];
+    if (!this.#hasBegun) return undefined;
     const [before, after] = this.#method.isStream ? ['{"result":', "}\n"] : ["", ""];
     const json = JSON.stringify(protojson.toJson(this.#method.response, message));
-    if (list === undefined || list.parts.length === 0) return [Buffer.from(before + json + after)];
+    if (list === undefined) return [Buffer.from(before + json + after)];
     // A response with a list has a header, so a comma belongs between them.
-    const start = Buffer.from(`${before}${json.slice(0, -1)},"${list.field}":[`);
-    const parts = [start, ...list.parts.flatMap((part) => [COMMA, part]).slice(1), Buffer.from(`]}${after}`)];
-    // Clients of streams expect each object in one chunk.
-    return this.#method.isStream ? [Buffer.concat(parts)] : parts;
+    return [Buffer.from(`${before}${json.slice(0, -1)},"${list.field}":[`), COMMA, Buffer.from(`]}${after}`)];
   }
 
   finish(last: Uint8Array | undefined, error: Status | undefined): void {
@@ -92,23 +88,38 @@ export class Gateway implements Protocol {
   }
 }
 
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/gs;
+const LONG_INTEGER = /^-?[1-9]\d{15,}$/;
+
+/** `JSON.parse` rounds integers above 2^53, such as the ids of leases. As strings, they stay exact. */
+function parseExactly(text: string) {
+  const quoted = (token: string): string => (LONG_INTEGER.test(token) ? `"${token}"` : token);
+  return JSON.parse(/\d{16}/.test(text) ? text.replace(STRING_OR_NUMBER, quoted) : text);
+}
+
 const COMMA = Buffer.from(",");
 const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE, LIST] = Buffer.from('"\\{} [');
 
 /** Finds the end of each object by its braces. `JSON.parse` checks the rest. A body without an object counts as `{}`. */
 class ObjectSplitter implements Splitter {
+  readonly #limits: RequestLimits;
   readonly #rest = new Collector();
   #depth = 0;
   #values = 0;
   #place: "structure" | "string" | "escape" = "structure";
   #hasObject = false;
 
+  constructor(limits: RequestLimits) {
+    this.#limits = limits;
+  }
+
   push(chunk: Buffer): Buffer[] {
     const objects: Buffer[] = [];
     let length = this.#rest.bytes.length;
     this.#rest.add(chunk);
     for (let at = 0; at < chunk.length; at++) {
-      if (++length > OBJECT_BYTES_MAX) throw new Status("INVALID", "etcdserver: request is too large");
+      // Room for the largest request in base64.
+      if (++length > 2 * this.#limits.bytesMax) throw new Status("INVALID", "etcdserver: request is too large");
       if (!this.#endsObject(chunk[at]!)) continue;
       objects.push(this.#rest.take(length));
       [length, this.#values, this.#hasObject] = [0, 0, true];
@@ -124,7 +135,7 @@ class ObjectSplitter implements Splitter {
   #endsObject(byte: number): boolean {
     // Each value but the outermost one follows one of these bytes.
     const precedesValue = this.#place === "structure" && (byte === OPEN || byte === LIST || byte === COMMA[0]);
-    if (precedesValue && ++this.#values > 2 * FIELDS_MAX) throw tooManyFields();
+    if (precedesValue && ++this.#values > 2 * this.#limits.fieldsMax) throw tooManyFields(this.#limits.fieldsMax);
     if (this.#place === "escape") this.#place = "string";
     else if (this.#place === "string")
       this.#place = byte === BACKSLASH ? "escape" : byte === QUOTE ? "structure" : "string";

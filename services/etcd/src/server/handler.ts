@@ -17,6 +17,8 @@ export interface ServerParts {
   readonly watches: Watches;
   readonly counts: Counts;
   readonly urls: MemberUrls;
+  /** The size to which a store of `bytes` can grow on this disk; undefined while that is not known. */
+  quotaOf(bytes: number): number | undefined;
   /** The id that clients see for a member. */
   memberId(number: number): number;
   /** The header of a response. */
@@ -58,7 +60,7 @@ export function keepSignedIn({ call, caller, server: { access } }: Context): voi
   call.onOver(access.onRevoked(caller.user, revoked));
 }
 
-export const messageOf = (found: KeyValue): object => ({
+export const messageOf = (found: KeyValue): { readonly key: Buffer; readonly [field: string]: unknown } => ({
   ...found,
   key: bytesOfText(found.key),
   value: bytesOfText(found.value),

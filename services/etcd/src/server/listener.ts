@@ -1,4 +1,6 @@
 // Accepts HTTP/2 and HTTP/1.1 on one port, as etcd does. With TLS, the handshake can choose; otherwise the first bytes do.
+//
+// The handshake of HTTP/2 waits until the replica has been ready once. Until then, clients of gRPC use their other endpoints.
 import { createServer as createHttp1Server, type IncomingHttpHeaders } from "node:http";
 import { createServer as createHttp2Server, type Http2Session, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
@@ -6,6 +8,7 @@ import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import {
   type Listen,
   listenAt,
+  type Opening,
   readClientCertificates,
   type ServerTls,
   showCertificate,
@@ -19,12 +22,14 @@ export interface Request {
   readonly method: string;
   /** Without the query. */
   readonly path: string;
+  readonly query: string;
   readonly headers: IncomingHttpHeaders;
 }
 
 export interface ListenerOptions {
   readonly tls: ServerTls | undefined;
   readonly clients: Clients;
+  readonly opening: Opening;
   onGrpc(request: Request, stream: ServerHttp2Stream): void;
   onHttp(request: Request, exchange: HttpExchange): void;
 }
@@ -48,7 +53,11 @@ const HTTP2_OPTIONS = {
 const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
 
 const ignore = (): void => {};
-const pathOf = (target: string): string => target.split("?", 1)[0]!;
+
+function partsOf(target: string): Pick<Request, "path" | "query"> {
+  const [path = "", query = ""] = target.split("?", 2);
+  return { path, query };
+}
 
 export class Listener {
   readonly #options: ListenerOptions;
@@ -56,6 +65,8 @@ export class Listener {
   readonly #http1 = createHttp1Server({ maxHeaderSize: HEADERS_BYTES_MAX, keepAliveTimeout: 0 });
   readonly #http2 = createHttp2Server(HTTP2_OPTIONS);
   readonly #sessions = new Set<Http2Session>();
+  /** The clients of HTTP/2 that wait for the end of the opening, with their time-outs. */
+  readonly #early = new Map<Client, NodeJS.Timeout>();
   /** The client of the socket that `#http2` is taking. */
   #entering: Client | undefined;
 
@@ -69,13 +80,20 @@ export class Listener {
     readClientCertificates(server);
     server.prependListener("connection", (socket: Socket) => clients.add(socket.on("error", ignore)));
     server.on(tls === undefined ? "connection" : "secureConnection", (socket: Socket) => this.#accept(socket));
+    void options.opening.over.then(() => {
+      for (const client of this.#early.keys()) {
+        this.#leaveEarly(client);
+        if (!client.socket.destroyed) this.#enterHttp2(client);
+      }
+    });
     this.#http2.on("session", (session) => this.#serveHttp2(session, this.#entering!));
     this.#http1.on("request", (input, output) => {
       const client = clients.of(input.socket);
       // Node.js reads further requests of the connection without a limit, and holds their responses.
       if (client === undefined || output.socket === null) return void input.socket.destroy();
-      const begin = (status: number): boolean => !output.writeHead(status, { "Content-Type": JSON_TYPE }).destroyed;
-      const request = { client, method: input.method ?? "", path: pathOf(input.url ?? ""), headers: input.headers };
+      const begin = (status: number, type = JSON_TYPE): boolean =>
+        !output.writeHead(status, { "Content-Type": type }).destroyed;
+      const request = { client, method: input.method ?? "", ...partsOf(input.url ?? ""), headers: input.headers };
       options.onHttp(request, { input: input.on("error", ignore), output: output.on("error", ignore), begin });
     });
   }
@@ -124,9 +142,24 @@ export class Listener {
   }
 
   #enterHttp2(client: Client): void {
+    if (!this.#options.opening.isOver) {
+      const { socket } = client;
+      // Without a reader, the server would not notice that the client has left.
+      this.#early.set(
+        client,
+        setTimeout(() => socket.destroy(), HANDSHAKE_MS),
+      );
+      socket.once("close", () => this.#leaveEarly(client));
+      return;
+    }
     this.#entering = client;
     this.#http2.emit("connection", client.socket);
     this.#entering = undefined;
+  }
+
+  #leaveEarly(client: Client): void {
+    clearTimeout(this.#early.get(client));
+    this.#early.delete(client);
   }
 
   #serveHttp2(session: Http2Session, client: Client): void {
@@ -134,6 +167,7 @@ export class Listener {
     this.#sessions.add(session);
     session.once("close", () => this.#sessions.delete(session));
     session.on("error", ignore);
+    if (!this.#server.listening) session.close();
     session.once("remoteSettings", () => session.destroyed || session.setLocalWindowSize(CONNECTION_WINDOW_BYTES));
     session.on(
       "stream",
@@ -142,11 +176,11 @@ export class Listener {
         const bytes = raw.reduce((sum, text) => sum + 2 * text.length, STREAM_BYTES);
         stream.on("error", ignore).on("close", () => client.hold(-bytes));
         client.hold(bytes);
-        const request = { client, method: String(headers[":method"]), path: pathOf(String(headers[":path"])), headers };
+        const request = { client, method: String(headers[":method"]), ...partsOf(String(headers[":path"])), headers };
         if (headers["content-type"]?.startsWith("application/grpc") === true) return onGrpc(request, stream);
-        const begin = (status: number): boolean => {
+        const begin = (status: number, type = JSON_TYPE): boolean => {
           if (stream.closed || stream.destroyed) return false;
-          stream.respond({ ":status": status, "content-type": JSON_TYPE });
+          stream.respond({ ":status": status, "content-type": type });
           return true;
         };
         const host = String(headers[":authority"] ?? headers.host);

@@ -1,4 +1,7 @@
 import { request } from "node:http";
+import { json } from "node:stream/consumers";
+import { scaled } from "@quorate/test-kit";
+import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Json } from "../client.ts";
 import { putsOf } from "../model.ts";
@@ -24,6 +27,24 @@ it("the gateway uses base64, texts for numbers and no defaults, and ignores unkn
   expect(await post(url, "lease/leases", "")).toEqual([200, { header }]);
   const notFound = { code: 5, message: "etcdserver: requested lease not found" };
   expect(await post(url, "kv/lease/revoke", '{"ID":"7"}')).toEqual([404, notFound]);
+});
+
+it("the gateway reads each 64-bit integer exactly, as a number and as a string", async () => {
+  const { url } = await openServer();
+  const ids = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).filter((id) => id !== 0n);
+  // Digits and quotes inside strings are no numbers.
+  const [key, other] = ["1234567890123456", JSON.stringify('"\\ 12345678901234567890')];
+  await fc.assert(
+    fc.asyncProperty(ids, fc.boolean(), async (id, isQuoted) => {
+      const ID = isQuoted ? `"${id}"` : id;
+      expect((await post(url, "lease/grant", `{"TTL": 60, "ID": ${ID}}`))[1].ID).toBe(String(id));
+      await post(url, "kv/put", `{"other":${other},"key":"${key}","lease":${ID}}`);
+      expect((await post(url, "lease/keepalive", `{"ID":${ID}}`))[1].result).toMatchObject({ ID: `${id}`, TTL: "60" });
+      expect((await post(url, "lease/timetolive", `{"ID":${ID},"keys":true}`))[1].keys).toEqual([key]);
+      expect((await post(url, "lease/revoke", `{"ID":${ID}}`))[0]).toBe(200);
+    }),
+    { examples: [[7587848875123456789n, false]], numRuns: scaled({ small: 10, all: 200 }) },
+  );
 });
 
 it("the gateway joins the slices of a long range", async () => {
@@ -72,4 +93,20 @@ it("the gateway refuses the pages of other sites and foreign host names, but not
     await statusOf("/v3/kv/put", { host: "etcd.example" }),
     await statusOf("/health", { host: "other" }),
   ]).toEqual([200, 200]);
+});
+
+it("the gateway accepts any host name from programs that must sign in, and not in an open cluster", async () => {
+  const { run, url } = await openServer();
+  const send = (path: string, body: object, headers: Record<string, string> = {}) =>
+    new Promise<[number | undefined, Json]>((resolve) => {
+      const options = { method: "POST", headers: { host: "etcd:2379", ...headers }, agent: false };
+      request(`${url}/v3/${path}`, options, async (response) =>
+        resolve([response.statusCode, await json(response)]),
+      ).end(JSON.stringify(body));
+    });
+  const put = async (headers: Record<string, string>) => (await send("kv/put", { key: "YQ==" }, headers))[0];
+  expect(await put({ authorization: "invented" })).toBe(403);
+  await run("USER.SET root PASSWORD secret +@all");
+  const [, { token: authorization }] = await send("auth/authenticate", { name: "root", password: "secret" });
+  expect([await put({ authorization }), await put({ authorization, origin: "http://etcd:2379" })]).toEqual([200, 403]);
 });

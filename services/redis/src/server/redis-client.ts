@@ -28,6 +28,7 @@ import {
   Connection,
   clientCertificate,
   type Logger,
+  type Opening,
   onInput,
   type Words,
 } from "@quorate/server";
@@ -56,8 +57,8 @@ export interface ClientHost extends ServerView {
   readonly deadlineMs: number | undefined;
   /** Monotonic time, updated every second. */
   readonly coarseNow: number;
-  /** The replica cannot serve commands yet, and its clients wait. */
-  readonly isOpening: boolean;
+  /** Clients wait until it is over. */
+  readonly opening: Opening;
   /** The client sends no more commands. May be called twice. */
   removeClient(client: RedisClient): void;
   closed(client: RedisClient): void;
@@ -153,6 +154,8 @@ export class RedisClient implements ClientView {
   #isEnding = false;
   /** The client has closed its side, but may still read. */
   #isHalfClosed = false;
+  /** `awaited`: the server closes, and reads the first request before it does. */
+  #firstInput: "missing" | "awaited" | "received" = "missing";
   #isFinished = false;
   #isMute = false;
   readonly #replyMode = new ReplyMode();
@@ -265,8 +268,12 @@ export class RedisClient implements ClientView {
     return this.connection.pendingCount > 0 || subscriptions.has(this) || monitors.has(this);
   }
 
-  /** Reads no more requests, and closes the connection when all received ones are answered. */
+  /** Reads no more requests, and closes the connection when all received ones are answered. A new connection may send its first one. */
   drain(): void {
+    if (this.#firstInput !== "received") {
+      this.#firstInput = "awaited";
+      return;
+    }
     this.#isHalfClosed = true;
     this.#socket.pause();
     this.#scheduleFlush();
@@ -278,6 +285,9 @@ export class RedisClient implements ClientView {
     this.#host.statistics.inputBytes += bytes.length;
     this.#parser.push(bytes);
     this.#process();
+    const isAwaited = this.#firstInput === "awaited";
+    this.#firstInput = "received";
+    if (isAwaited) this.drain();
     this.#accountMemory();
   }
 
@@ -332,7 +342,7 @@ export class RedisClient implements ClientView {
   }
 
   #hasCapacity(): boolean {
-    if (this.#isBlocked || this.#isEnding || this.#host.isOpening) return false;
+    if (this.#isBlocked || this.#isEnding || !this.#host.opening.isOver) return false;
     if (this.#turnCommands >= TURN_COMMANDS_MAX) return false;
     if (this.unsentBytes > this.#host.limits.unsentBytesSoft) return false;
     return this.#isPaused ? this.connection.hasRoom : !this.connection.isFull;

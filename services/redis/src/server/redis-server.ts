@@ -3,6 +3,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { Duplex } from "node:stream";
+import { setImmediate } from "node:timers/promises";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import type { ClientsReport } from "@quorate/client/api";
 import {
@@ -14,6 +15,7 @@ import {
   countRefusals,
   type Logger,
   listenAt,
+  Opening,
   printAddress,
   type RunningReplica,
   readClientCertificates,
@@ -60,7 +62,6 @@ export type RedisServerOptions = Omit<ServerHost, "settings"> & RedisSettings;
 const KEY_EVENTS = "notify-keyspace-events";
 const TOO_MANY = "-ERR max number of clients reached\r\n";
 const SWEEP_MS = 1000;
-const READY_CHECK_MS = 10;
 const BACKLOG = 511;
 const KEEP_ALIVE_MS = 300_000;
 /** Connections beyond `clientsMax`: to refuse with an error, or still in the TLS handshake. */
@@ -117,10 +118,12 @@ class RedisServer implements ClientServer, ClientControls {
   readonly #limits: RedisLimits;
   /** All connections, also those in their TLS handshake. */
   readonly #sockets = new Set<Socket>();
+  #acceptedCount = 0;
   #closed: Promise<void> | undefined;
 
   constructor(address: string, server: Server, tls: TlsOptions, clients: Clients, limits: RedisLimits) {
     server.on("connection", (socket) => {
+      this.#acceptedCount++;
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
     });
@@ -170,7 +173,7 @@ class RedisServer implements ClientServer, ClientControls {
   /** Returns the timer that ends the remaining connections. */
   dismiss(): NodeJS.Timeout {
     // Commands that wait for the replica to become ready run now, and are refused.
-    this.#clients.endOpening();
+    this.#clients.opening.end();
     this.#clients.pause.end();
     const present = [...this.#clients.open];
     for (const client of present) client.drain();
@@ -179,7 +182,19 @@ class RedisServer implements ClientServer, ClientControls {
     }, this.#limits.drainMs).unref();
   }
 
+  /** The kernel resets the connections that the server has not accepted. Node.js may accept only one in each turn of the event loop. */
+  async #acceptBacklog(): Promise<void> {
+    const last = this.#acceptedCount + BACKLOG;
+    for (let before = -1; before < this.#acceptedCount && this.#acceptedCount < last; ) {
+      before = this.#acceptedCount;
+      // The first one may resolve in the present turn.
+      await setImmediate();
+      await setImmediate();
+    }
+  }
+
   async #close(): Promise<void> {
+    await this.#acceptBacklog();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     const late = this.dismiss();
     // `dismiss` does not reach a connection that is still in its handshake.
@@ -229,7 +244,7 @@ class Clients implements ClientHost {
   slowMicroseconds = 0;
   spikeMicroseconds = 0;
   coarseNow: number = performance.now();
-  isOpening = true;
+  readonly opening = new Opening();
   readonly countRefusal: (reason: string) => void;
   readonly #nextId: () => number;
   readonly #calls: Counter;
@@ -238,7 +253,6 @@ class Clients implements ClientHost {
   #stopServing = (): void => {};
   #onAllRemoved = (): void => {};
   #sweep: NodeJS.Timeout | undefined;
-  #readyCheck: NodeJS.Timeout | undefined;
 
   constructor(
     { replica, access, advertise, logger, deadlineMs, instruments, nextClientId }: RedisServerOptions,
@@ -313,11 +327,8 @@ class Clients implements ClientHost {
     });
     this.parameters = this.#createParameters();
     this.#sweep = setInterval(() => this.#checkClients(), SWEEP_MS).unref();
-    const until = performance.now() + this.limits.openingMs;
-    this.#readyCheck = setInterval(() => {
-      if (performance.now() >= until || this.replica.ready().ready) this.endOpening();
-    }, READY_CHECK_MS).unref();
-    if (this.replica.ready().ready) this.endOpening();
+    this.opening.begin(this.replica, this.limits.openingMs);
+    void this.opening.over.then(() => this.#resumeAll());
   }
 
   #createParameters(): Parameters {
@@ -341,14 +352,6 @@ class Clients implements ClientHost {
     this.spikeMicroseconds = 1000 * parameters.number("latency-monitor-threshold") || Number.POSITIVE_INFINITY;
     this.tracking.limit(parameters.number("tracking-table-max-keys"));
     if (parameters.isSet(KEY_EVENTS)) this.subscriptions.chooseKeyEvents(parameters.get(KEY_EVENTS));
-  }
-
-  /** Runs the commands of the clients that waited for the replica. */
-  endOpening(): void {
-    if (!this.isOpening) return;
-    this.isOpening = false;
-    clearInterval(this.#readyCheck);
-    this.#resumeAll();
   }
 
   #resumeAll(): void {
