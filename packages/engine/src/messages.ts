@@ -24,7 +24,7 @@ import {
   WANT,
 } from "./frame-kinds.ts";
 import type { CommitPoint } from "./order/commit.ts";
-import { type CounterReport } from "./order/vouchers.ts";
+import type { CounterReport } from "./order/vouchers.ts";
 import type { Majority } from "./time/cluster-clock.ts";
 
 /** The end of an answer to `WANT`: the sender has sent all blocks, has more, or has deleted the requested blocks. */

@@ -37,6 +37,7 @@ describe("counted code computes the same as its source", () => {
     "[l.toSorted(), l.filter(Number.isInteger).sort((a, b) => (a % 3) - (b % 3)), Int8Array.from(l, Number).sort(), l.sort()]",
     "[String(l), String(), Number(s), Number(), l.map(String), JSON.stringify({ l, t }, undefined, i), JSON.parse(JSON.stringify(l))]",
     "[[...l, ...t], { ...l }, Object.entries(l), new Set(l), new Map(l.entries()), Array.from({ length: i }), Object.assign({}, l, t)]",
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: it is the text of a program
     "[(-3n) ** BigInt(i ?? 0), (BigInt(t.length) << BigInt(j ?? 0)) / 3n, 2 ** i, i * j, i % j, (i, j) + s, `${i}${s}`]",
     "[l[0]?.flat?.().join(s), l[9]?.toString().split(s), (t || s).slice(1), t < s, l[0] === l[1], (l[i] = s), (l.length = 1)]",
   ])("for %s", (expression) => {

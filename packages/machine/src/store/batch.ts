@@ -2,11 +2,13 @@
 //
 // Clients choose parts of keys. All commands read and write through a batch, and it passes no key to the store that is too
 // long: such a key is missing, and to write it is an error of the command.
+
 import type { ByteString } from "../base/byte-string.ts";
 import { type ByteTree, byteTree, type Range, treeRange } from "../base/byte-tree.ts";
 import { errors } from "../base/errors.ts";
 import { type Entry, isFullPage, STORE_KEY_BYTES_MAX, type StoreReader, type Write } from "./store.ts";
 import { UndoLog } from "./undo-log.ts";
+import { UndoableMap } from "./undoable-map.ts";
 
 type Pending = ByteString | undefined;
 /** As `Pending`, for maps and trees, in which undefined is a key without a write: null is a deleted key. */
@@ -22,7 +24,7 @@ export type BatchSavepoint = number;
 
 export class Batch implements StoreReader {
   readonly #base: StoreReader;
-  #pending = new Map<ByteString, Written>();
+  readonly #pending = new UndoableMap<ByteString, Written>();
   /** The keys written since the mark, and their previous values in `#pending`. */
   readonly undo: UndoLog<ByteString, Written | undefined> = new UndoLog((key, value) =>
     this.tryDrop(key, value ?? undefined),
@@ -122,17 +124,17 @@ export class Batch implements StoreReader {
     return this.undo.keysSince(savepoint).map((key) => [key, this.#pending.get(key) ?? undefined]);
   }
 
-  /** All writes, one per key, in the order of the first write. */
+  /** All writes, one per key, in no fixed order. */
   writes(): Write[] {
     const writes: Write[] = [];
-    for (const [key, value] of this.#pending) writes.push([key, value ?? undefined]);
+    for (const [key, value] of this.#pending.entries()) writes.push([key, value ?? undefined]);
     return writes;
   }
 
   /** Forgets all writes, because the store has them now. */
   clear(): void {
     this.mark();
-    this.#pending = new Map();
+    this.#pending.clear();
     this.bytes = 0;
     this.#ordered.clear();
     this.#begins.clear();
@@ -187,7 +189,7 @@ export class Batch implements StoreReader {
     // Nearly all ranges are inside one kind.
     if (first !== "" && to !== undefined && to <= String.fromCharCode(first.charCodeAt(0) + 1)) return [first];
     const kinds = new Set<string>();
-    for (const key of this.#pending.keys()) kinds.add(key[0]!);
+    for (const [key] of this.#pending.entries()) kinds.add(key[0]!);
     return [...kinds].filter((kind) => kind >= first && (to === undefined || kind < to)).sort();
   }
 
@@ -195,7 +197,7 @@ export class Batch implements StoreReader {
     let tree = this.#ordered.get(kind);
     if (tree === undefined) {
       tree = byteTree();
-      for (const [key, value] of this.#pending) if (key[0] === kind) tree.set(key, value);
+      for (const [key, value] of this.#pending.entries()) if (key[0] === kind) tree.set(key, value);
       this.#ordered.set(kind, tree);
     }
     return tree;

@@ -2,6 +2,7 @@
 //
 // A large command writes the same records again and again. A long log therefore keeps only the values that a savepoint needs. The
 // length at which that begins depends only on the command.
+import { UndoableMap } from "./undoable-map.ts";
 
 /** Shorter logs are not searched for keys. */
 const SHORT_LENGTH = 1024;
@@ -10,7 +11,7 @@ export class UndoLog<Key, Value> {
   readonly #keys: Key[] = [];
   readonly #values: Value[] = [];
   /** For the entries from `SHORT_LENGTH` on: the last position of each key, and for each entry the position before, or -1. */
-  readonly #last = new Map<Key, number>();
+  readonly #last = new UndoableMap<Key, number>();
   readonly #earlier: number[] = [];
   #floor = 0;
   readonly #tryDrop: (key: Key, value: Value) => boolean;
@@ -30,7 +31,7 @@ export class UndoLog<Key, Value> {
 
   /** Whether the key was written since the log became long. */
   isRewrite(key: Key): boolean {
-    return this.#keys.length > SHORT_LENGTH && this.#last.has(key);
+    return this.#keys.length > SHORT_LENGTH && this.#last.get(key) !== undefined;
   }
 
   add(key: Key, value: Value): void {

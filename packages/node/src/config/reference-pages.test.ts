@@ -70,6 +70,7 @@ describe("docs/reference/metrics.md", () => {
         polls: { panels: 0, open: 0, ended: { approved: 0 } },
         tenants: [{ name: "shop", keys: 1, bytes: 66 }],
         suspended: 0,
+        isUpgrading: false,
         isOpenBesideUsers: false,
       }),
       transport,

@@ -49,6 +49,7 @@ function metrics() {
       polls: { panels: 1, open: 4, ended: { expired: 5 } },
       tenants: [{ name: "shop", keys: 1, bytes: 66 }],
       suspended: 0,
+      isUpgrading: false,
       isOpenBesideUsers: false,
       audit: { admin: { first: 1, last: 2 }, keys: { first: 4, last: 9 }, refused: { first: 1, last: 0 } },
     }),

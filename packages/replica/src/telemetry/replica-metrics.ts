@@ -45,7 +45,11 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
   total("keys_expired_total", "Keys that have expired.", ({ keyCounts }) => keyCounts.expired);
   total("key_hits_total", "Keys that reads of this replica have found.", ({ keyCounts }) => keyCounts.hits);
   total("key_misses_total", "Keys that reads of this replica have not found.", ({ keyCounts }) => keyCounts.misses);
-  count("upgrade_open", "1 while an upgrade is open. Only their declared steps then limit commands.", ({ isUpgrading }) => Number(isUpgrading));
+  count(
+    "upgrade_open",
+    "1 while an upgrade is open. Only their declared steps then limit commands.",
+    ({ isUpgrading }) => Number(isUpgrading),
+  );
   count("leases", "Locks, semaphores and elections that are held or waited for.", ({ leases }) => leases);
   count("sessions", "Open client sessions.", ({ sessions }) => sessions);
   count(

@@ -228,6 +228,7 @@ export const METHODS: ReadonlyMap<string, Method> = new Map(
 /** The health service of gRPC. It is no part of etcd's API, and needs no sign-in. */
 export const HEALTH_METHODS: readonly Method[] = ["Check", "Watch"].map((name) => ({
   name: `Health${name}`,
+  need: "none",
   path: `/grpc.health.v1.Health/${name}`,
   gatewayPaths: [],
   request: root.lookupType("HealthRequest"),

@@ -6,7 +6,7 @@ import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 
 const SOURCE_BYTES = 50_000;
-/** Scripts and libraries each have a cache with a size of 2 MiB. The heap has 192 MiB besides the memory of a command. */
+/** The cache has a size of 2 MiB. The heap has 192 MiB besides the memory of a command. */
 const HEAP_PER_BYTE_MAX = 40;
 
 setFlagsFromString("--expose-gc");

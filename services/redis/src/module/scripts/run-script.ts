@@ -108,16 +108,21 @@ export interface Call {
 
 const COMPILED_LIMITS = { entries: COMPILED_MAX, keyBytes: COMPILED_BYTES_MAX };
 
-function compilerOf(chunk: "user_script" | "user_function"): (source: ByteString) => Script {
-  // The first line can name the engine. The line numbers must not change.
-  const compile = (source: ByteString) =>
-    engine.compile(source.startsWith("#!") ? source.replace(/^[^\n]*/, "") : source, chunk);
-  return cached(compile, { ...COMPILED_LIMITS, sizeOf: scriptSize });
+/** The first line can name the engine. Only that of a function library has the option `name`, which may be in quotation marks. */
+function compile(source: ByteString): Script {
+  const first = source.startsWith("#!") ? source.slice(0, source.indexOf("\n") >>> 0) : "";
+  // The line numbers must not change.
+  return engine.compile(
+    source.slice(first.length),
+    first.replaceAll('"', "").includes("name=") ? "user_function" : "user_script",
+  );
 }
 
-/** These compile the text of a script or of a function library. They throw a `LuaSyntaxError`. */
-export const compileScript: (source: ByteString) => Script = compilerOf("user_script");
-const compileLibrary = compilerOf("user_function");
+/** Compiles the text of a script or of a function library. Throws a `LuaSyntaxError`. */
+export const compileScript: (source: ByteString) => Script = cached(compile, {
+  ...COMPILED_LIMITS,
+  sizeOf: scriptSize,
+});
 
 /** The SHA-1 of a script. Clients send the whole text on each new connection, and some with each call. */
 export const shaOfScript: (source: ByteString) => string = cached(sha1, COMPILED_LIMITS);
@@ -144,7 +149,7 @@ export interface RegisteredFunction {
 /** Runs a function of a library. */
 export function runFunction(context: CommandContext, library: ByteString, call: Call): Reply {
   context.scripts.use(library, shaOfScript);
-  const script = compileLibrary(library);
+  const script = compileScript(library);
   const registration = new Registration();
   const begin = (): LuaValue => {
     script.main();
@@ -169,7 +174,7 @@ export function functionsOf(context: CommandContext, library: ByteString, isNew 
   const { functions, library: redis } = new Registration();
   let script: Script;
   try {
-    script = compileLibrary(library);
+    script = compileScript(library);
   } catch (error) {
     if (!(error instanceof LuaSyntaxError)) throw error;
     throw errors.functionSyntax(error.message);
