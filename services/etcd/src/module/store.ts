@@ -248,10 +248,11 @@ export class Store {
   /** A revision before which a range has no change from `first` on. The heads of a few keys show that without a scan of the events. */
   seek(range: KeyRange, first: number): number {
     let [next, count] = [this.pendingIn(range, first)?.revision ?? Math.max(first, this.state.revision + 1), 0];
-    if (first > this.state.revision || isEmpty(range)) return next;
-    for (const [key, record] of entriesOf(this.records, `${this.prefix}k`, range)) {
+    if (first > this.state.revision) return next;
+    for (const key of this.#candidates(range, NO_LEASE)) {
       if (++count > SOUGHT_KEYS_MAX) return first;
-      next = Math.min(next, this.#firstChangeAfter(unpackHead(key, record), first - 1)?.revision ?? next);
+      const head = this.#head(key);
+      next = Math.min(next, (head && this.#firstChangeAfter(head, first - 1)?.revision) ?? next);
     }
     return next;
   }
@@ -413,7 +414,7 @@ export class Store {
     this.records.setDeadline(COMPACTION, u48(this.state.compacted), this.context.start + COMPACTION_DELAY_MS);
   }
 
-  /** The keys of a range that have a head, or that are attached to the lease. */
+  /** The keys of a range that may have a head, or that are attached to the lease. */
   *#candidates(range: KeyRange, lease: ByteString): Generator<ByteString> {
     const prefix = lease === NO_LEASE ? `${this.prefix}k` : this.#attachedTo(lease);
     if (isOneKey(range) && lease === NO_LEASE) yield range.from;

@@ -258,11 +258,11 @@ export class Watches {
     const group = this.#groups.get(tenant) ?? { tenant, live: newScan(revision + 1), behind: [] };
     const scan = this.#scanFrom(group, { next, skipped: 0 });
     const watch: Watch = { ...options, id, stream, group, scan, next, skipped: 0, last: 0, compacted, isIdle: true };
+    // Commits may have followed the opening read. A group that existed has learned of them.
+    if (!this.#groups.has(tenant)) this.#dueScans.add(group);
     this.#groups.set(tenant, group);
     scan.index.add(watch);
     stream.watches.set(id, watch);
-    // Commits may have followed the opening read.
-    this.#dueScans.add(group);
     this.#onWork();
   }
 
