@@ -24,10 +24,17 @@ module.exports = {
       to: { pathNot: inside("core/src/") },
     },
     {
-      name: "lua-stands-alone",
+      name: "the-counters-stand-alone",
+      comment: "All counted code imports them, also in browsers.",
+      severity: "error",
+      from: { path: inside("counters/src/"), pathNot: "\\.test\\.ts$" },
+      to: { pathNot: inside("counters/src/") },
+    },
+    {
+      name: "lua-knows-only-the-counters",
       severity: "error",
       from: { path: inside("lua/src/"), pathNot: "\\.test\\.ts$" },
-      to: { pathNot: inside("lua/src/") },
+      to: { pathNot: inside("(counters|lua)/src/") },
     },
     {
       name: "engine-knows-only-core",
@@ -36,11 +43,11 @@ module.exports = {
       from: { path: inside("engine/src/"), pathNot: "\\.test\\.ts$" },
       to: { pathNot: [inside("engine/src/"), inside("core/src/index\\.ts")] },
     },
-    only("evm-knows-no-other-package", "^packages/evm/src/", [inside("evm/")]),
-    only("the-kernel-knows-no-service", "^packages/machine/src/", [inside("(core|machine)/")]),
+    only("evm-knows-only-the-counters", "^packages/evm/src/", [inside("(counters|evm)/")]),
+    only("the-kernel-knows-no-service", "^packages/machine/src/", [inside("(core|counters|machine)/")]),
     ...LAYERS.map((layer, at) =>
       only(`${layer}-knows-only-lower-folders`, inside(`machine/src/${layer}/`), [
-        inside("core/"),
+        inside("(core|counters)/"),
         inside(`machine/src/(${LAYERS.slice(0, at + 1).join("|")})/`),
       ]),
     ),
@@ -49,11 +56,11 @@ module.exports = {
       inside("(core|engine|machine|server|replica)/"),
       API_TYPES,
     ]),
-    only("sim-is-pure", "^packages/sim/src/", [inside("(core|engine|machine|sim)/"), "^services/[^/]+/src/module/"]),
+    only("sim-is-pure", "^packages/sim/src/", [inside("(core|counters|engine|machine|sim)/"), "^services/[^/]+/src/module/"]),
     // `$1` is the service of the importing file.
     only("a-service-knows-no-other-service", "^services/([^/]+)/src/", [
       "^services/$1/",
-      inside("(core|evm|lua|machine|server)/"),
+      inside("(core|counters|evm|lua|machine|server)/"),
       API_TYPES,
     ]),
     {
@@ -65,7 +72,7 @@ module.exports = {
     },
     only("a-module-is-deterministic", "^services/([^/]+)/src/module/", [
       "^services/$1/src/module/",
-      inside("(core|evm|lua|machine)/"),
+      inside("(core|counters|evm|lua|machine)/"),
     ]),
     {
       name: "client-imports-no-other-package",

@@ -7,7 +7,7 @@ import { esbuildPlugin as countedModules } from "../../scripts/counted.mjs";
 import { ROOT } from "../cluster/bundle.ts";
 import type { LOADS } from "./counted-loads.ts";
 
-const WARM_UP_PAIRS = 5;
+const WARM_UP_PAIRS = 12;
 const PAIRS = 7;
 
 const median = (values: readonly number[]): number => values.toSorted((one, other) => one - other)[values.length >> 1]!;

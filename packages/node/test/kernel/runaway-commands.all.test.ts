@@ -12,6 +12,6 @@ it("a replica with a heap of 512 MB refuses a script that compiles a table with 
     expect(await client.run(name, script, "0")).toContain("allocates more than 268435456 bytes");
   expect(await client.run("EVAL", "return 1", "0")).toBe(":1");
   expect(await (await fetch(`${cluster.httpUrl(0)}/metrics`)).text()).toContain(
-    'quorate_counter_exceeded_total{counter="bytes"} 2',
+    'quorate_runaway_commands_total{limit="bytes"} 2',
   );
 });

@@ -46,15 +46,15 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
   const long = counter("long_commands_total", "Commands and reads that used more than 100,000 steps.");
   const exceeded = { ticks: 0, bytes: 0 };
   counterOf(
-    "counter_exceeded_total",
+    "runaway_commands_total",
     "Commands, reads and background work that have exceeded a limit of the counters: of work (ticks), or of allocation (bytes).",
     (set) => {
-      for (const [name, count] of Object.entries(exceeded)) set(count, { counter: name });
+      for (const [name, count] of Object.entries(exceeded)) set(count, { limit: name });
     },
-    ["counter"],
+    ["limit"],
   );
   const raised = counter(
-    "counter_raised_costs_total",
+    "raised_costs_total",
     "Commands and background work that have paid for more steps than their module has declared.",
   );
   const postponed = counter(

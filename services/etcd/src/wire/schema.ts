@@ -132,7 +132,7 @@ const SERVICES = {
   "etcdserverpb.Maintenance": {
     Alarm: ["sign-in", "AlarmRequest", "AlarmResponse", "maintenance/alarm"],
     Status: ["rules", "Empty", "StatusResponse", "maintenance/status"],
-    Defragment: ["sign-in", "Empty", "Done", "maintenance/defragment"],
+    Defragment: ["replica-admin", "Empty", "Done", "maintenance/defragment"],
     Hash: ["rules", "HashRequest", "HashResponse", "maintenance/hash"],
     HashKV: ["rules", "HashRequest", "HashResponse", "maintenance/hashkv"],
     Snapshot: ["cluster-admin", "Empty", "SnapshotResponse", "maintenance/snapshot"],

@@ -92,6 +92,8 @@ export const changeCommands: BuiltInFamily = {
         const readers = user === SYSTEM ? undefined : commands.readers;
         return array(
           args.map((key) => {
+            // A pop sleeps if its keys are missing, and it would wait forever for a key that nobody can create.
+            if (key.length > context.config.keyBytesMax) throw errors.keyTooLong(context.config.keyBytesMax);
             const entry = keys.read(key);
             const type = bulk(entry?.type ?? "none");
             if (entry?.type !== "list" && entry?.type !== "zset") return array([type, integer(0)]);
