@@ -56,7 +56,10 @@ module.exports = {
       inside("(core|engine|machine|server|replica)/"),
       API_TYPES,
     ]),
-    only("sim-is-pure", "^packages/sim/src/", [inside("(core|counters|engine|machine|sim)/"), "^services/[^/]+/src/module/"]),
+    only("sim-is-pure", "^packages/sim/src/", [
+      inside("(core|counters|engine|machine|sim)/"),
+      "^services/[^/]+/src/module/",
+    ]),
     // `$1` is the service of the importing file.
     only("a-service-knows-no-other-service", "^services/([^/]+)/src/", [
       "^services/$1/",
