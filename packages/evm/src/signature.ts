@@ -1,5 +1,6 @@
 // Recovers the address that made a secp256k1 signature.
 import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { uncounted } from "@quorate/counters";
 import { type Address, fromBigInt, keccak, toHex } from "./bytes.ts";
 
 /**
@@ -39,7 +40,9 @@ export function recoverAddress(
   recover: RecoverKey,
 ): Address | undefined {
   if ((parity !== 0 && parity !== 1) || r === 0n || r >= ORDER || s === 0n || s >= ORDER) return undefined;
-  const key = recover(hash, fromBigInt((r << 256n) | s, 64), parity);
+  const signature = fromBigInt((r << 256n) | s, 64);
+  // Replicas use different implementations, and some have the key from another thread. The declared steps pay for the recovery.
+  const key = uncounted(() => recover(hash, signature, parity));
   return key === undefined ? undefined : `0x${toHex(keccak(key.subarray(1))).slice(-40)}`;
 }
 

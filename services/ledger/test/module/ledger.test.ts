@@ -1,4 +1,4 @@
-import { createdAddress, recoverKey } from "@quorate/evm";
+import { createdAddress, type RecoverKey, recoverKey } from "@quorate/evm";
 import { MemoryStore, printReply } from "@quorate/machine";
 import { replyValue } from "@quorate/sim";
 import { atScale, SEED, scaled } from "@quorate/test-kit";
@@ -7,8 +7,9 @@ import { describe, expect, it } from "vitest";
 import { Chance } from "../../../../packages/evm/test/chance.ts";
 import { readSettings } from "../../src/genesis.ts";
 import { absentLedger } from "../../src/module/commands.ts";
+import { createLedgerModule } from "../../src/module/index.ts";
 import { nativeRecover } from "../../src/recover.ts";
-import { CLOCK, COUNTER, FUNDS, HISTORIAN, LOGGER, REVERTER, SLOWEST, Wallet, word } from "../wallet.ts";
+import { CLOCK, COUNTER, FUNDS, HISTORIAN, LOGGER, ledgerOf, REVERTER, SLOWEST, Wallet, word } from "../wallet.ts";
 import { LedgerDriver } from "./driver.ts";
 
 const CAROL = new Wallet(3).address;
@@ -521,6 +522,25 @@ it("the native library and JavaScript recover the same keys, and refuse the same
     return own;
   });
   expect([results[0], results.some(Boolean)]).toEqual([undefined, true]);
+});
+
+it("the counts are equal whether JavaScript, the native library or another thread recovers a key", () => {
+  const alice = new Wallet(1);
+  // No point of the curve has 5 as its x, so the precompile finds no key.
+  const data = `0x${[1, 27, 5, 1].map((each) => word(each).slice(2)).join("")}` as const;
+  const commands = [{ to: COUNTER }, { to: `0x${"1".padStart(40, "0")}`, data } as const].map((call) => [
+    "ETH.SEND",
+    alice.sign(call).raw,
+  ]);
+  const digestWith = (recover: RecoverKey): string => {
+    const driver = new Driver({ modules: [createLedgerModule(readSettings(ledgerOf([alice])), recover)] });
+    driver.commit(commands);
+    return driver.machine.digest;
+  };
+  const keys: ReturnType<RecoverKey>[] = [];
+  const digest = digestWith((...given) => keys[keys.push(recoverKey(...given)) - 1]);
+  expect(keys.map(Boolean)).toEqual([true, true, false]);
+  expect([digestWith(nativeRecover() ?? recoverKey), digestWith(() => keys.shift())]).toEqual([digest, digest]);
 });
 
 it("invalid settings name the field", () => {
