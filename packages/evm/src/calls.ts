@@ -1,6 +1,7 @@
 // The opcodes that reach other accounts. They only prepare a message; `messages.ts` runs it.
 import { RLP } from "@ethereumjs/rlp";
 import { concatBytes } from "@noble/hashes/utils.js";
+import { allocate } from "@quorate/counters";
 import { type Address, fromBigInt, fromHex, keccak, NO_BYTES, toAddress, toHex, wordsIn } from "./bytes.ts";
 import { Code, initCodeBytesMax } from "./code.ts";
 import { type Frame, type Message, tracedCall } from "./frame.ts";
@@ -107,6 +108,7 @@ export function create(frame: Frame, hasSalt: boolean): Message | undefined {
   if (depth === DEPTH_MAX) return refuse(frame, message, "call-depth");
   if (self.balance < value) return refuse(frame, message, "insufficient-balance");
   if (self.nonce === NONCE_MAX) return refuse(frame, message, "nonce-overflow");
+  allocate(message.code.tableBytes);
   journal.set(self, "nonce", self.nonce + 1n);
   journal.set(created, "isWarm", true);
   return message;

@@ -12,6 +12,9 @@ export const initCodeBytesMax = ({
 /** Followed by an address (EIP-7702). */
 export const DELEGATION_PREFIX = "0xef0100";
 
+/** For each byte of code: a place in `operands`, and half of the operand of a PUSH1. */
+const TABLE_BYTES = 20;
+
 const JUMPDEST = 0x5b;
 const PUSH0 = 0x5f;
 const PUSH32 = 0x7f;
@@ -27,6 +30,11 @@ export class Code {
     this.bytes = bytes;
     const isDelegation = bytes.length === 23 && toHex(bytes.subarray(0, 3)) === DELEGATION_PREFIX;
     this.delegate = isDelegation ? toHex(bytes.subarray(3)) : undefined;
+  }
+
+  /** The heap that the tables can take. A transaction counts it for each `Code` that it holds, whether or not they are filled. */
+  get tableBytes(): number {
+    return TABLE_BYTES * this.bytes.length;
   }
 
   /** 1 at each position to which the code may jump. */

@@ -1,4 +1,5 @@
 // The state during one transaction. Nothing reaches the host before the end, and each change can be undone.
+import { allocate } from "@quorate/counters";
 import { type Address, type Hex, keccak, toHex, WORD_MAX } from "./bytes.ts";
 import { Code, NO_CODE } from "./code.ts";
 import type { Account, Changes, Log, WorldState } from "./host.ts";
@@ -97,6 +98,8 @@ export class Journal {
     if (account.code === undefined) {
       account.code = this.#state.code(account.codeHash);
       this.#meter.add(account.code.bytes.length / CODE_BYTES_PER_STEP);
+      // The account keeps the code in memory, even if the cache of the host drops it.
+      allocate(account.code.tableBytes);
     }
     return account.code;
   }
@@ -105,6 +108,7 @@ export class Journal {
     this.#meter.add(bytes.length / CODE_BYTES_PER_STEP);
     this.set(account, "codeHash", bytes.length === 0 ? undefined : toHex(keccak(bytes)));
     this.set(account, "code", new Code(bytes.slice()));
+    allocate(account.code!.tableBytes);
   }
 
   slot(account: OpenAccount, key: bigint): Slot {

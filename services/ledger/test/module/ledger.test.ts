@@ -9,7 +9,19 @@ import { readSettings } from "../../src/genesis.ts";
 import { absentLedger } from "../../src/module/commands.ts";
 import { createLedgerModule } from "../../src/module/index.ts";
 import { nativeRecover } from "../../src/recover.ts";
-import { CLOCK, COUNTER, FUNDS, HISTORIAN, LOGGER, ledgerOf, REVERTER, SLOWEST, Wallet, word } from "../wallet.ts";
+import {
+  CHAIN_ID,
+  CLOCK,
+  COUNTER,
+  FUNDS,
+  HISTORIAN,
+  LOGGER,
+  ledgerOf,
+  REVERTER,
+  SLOWEST,
+  Wallet,
+  word,
+} from "../wallet.ts";
 import { LedgerDriver } from "./driver.ts";
 
 const CAROL = new Wallet(3).address;
@@ -541,6 +553,22 @@ it("the counts are equal whether JavaScript, the native library or another threa
   const digest = digestWith((...given) => keys[keys.push(recoverKey(...given)) - 1]);
   expect(keys.map(Boolean)).toEqual([true, true, false]);
   expect([digestWith(nativeRecover() ?? recoverKey), digestWith(() => keys.shift())]).toEqual([digest, digest]);
+});
+
+it("a transaction counts the memory of each contract that it runs, even if a cache has the code", () => {
+  const [alice, count] = [new Wallet(1), 64];
+  const addressOf = (number: number): string => `0x${(0x1000 + number).toString(16).padStart(40, "0")}`;
+  const large = { code: `0x${"00".repeat(24_576)}` };
+  const allocations = Object.fromEntries(Array.from({ length: count }, (_, at) => [addressOf(1 + at), large]));
+  // Calls the contracts from the number in the first word of its input down to 1.
+  allocations[addressOf(0)] = { code: "0x5f355b5f5f5f5f5f85611000015af150600190038060025700" };
+  const modules = [createLedgerModule(readSettings({ chainId: CHAIN_ID, allocations }))];
+  // The lists of operands alone take this much.
+  const driver = new Driver({ modules, config: { allocatedBytesPerCommand: count * 8 * 24_576 } });
+  const send = (calls: number) =>
+    printReply(driver.run("ETH.SEND", alice.sign({ to: addressOf(0), data: word(calls), gas: 1e6 }).raw));
+  expect(send(count / 4)).toContain("success");
+  expect(send(count)).toContain("allocates more than");
 });
 
 it("invalid settings name the field", () => {
