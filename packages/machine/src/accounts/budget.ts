@@ -164,7 +164,8 @@ class UnitBudget implements TallyHost {
   /** With fewer steps left, the unit is long. From then on 0. */
   longAt = 0;
   freeLoads = FREE_LOADS;
-  loaded: Set<unknown> | undefined = undefined;
+  /** The objects that `chargeMemory` has counted. The key of a record has the value that the unit has read last. */
+  loaded: Map<unknown, ByteString | undefined> | undefined = undefined;
   /** Unpacked values that make no whole step yet. */
   unpaidValues = 0;
   /** Counts the ticks and allocations. Undefined only between units. */
@@ -506,7 +507,7 @@ export class Budget implements Meter {
     const { counts, grownBytes, passiveSteps, recordBytes, stepsUsed } = this;
     const command = this.#outermostCommand!;
     const [kept, keptCommitBudget, { inner }] = [{ ...unit }, { ...unit.commitBudget }, command];
-    unit.loaded &&= new Set(unit.loaded);
+    unit.loaded &&= new Map(unit.loaded);
     unit.passive &&= { ...unit.passive, byRank: [...unit.passive.byRank] };
     unit.commitBudget.records = new Map(unit.commitBudget.records);
     unit.commitBudget.scripts &&= new ByteSet(unit.commitBudget.scripts);
@@ -598,14 +599,27 @@ export class Budget implements Meter {
     this.#meter.tally?.hold(-bytes - RECORD_BYTES);
   }
 
-  /** The kernel calls it for each small record that it reads: a cache, or a short part of the record, can keep it in memory. */
   chargeMemory(identity: unknown, bytes: number): void {
     const meter = this.#meter;
     if (--meter.freeLoads >= 0 || bytes < LOADED_BYTES_MIN) return;
-    const loaded = (meter.loaded ??= new Set());
+    const loaded = (meter.loaded ??= new Map());
     if (loaded.has(identity)) return;
-    loaded.add(identity);
+    loaded.set(identity, undefined);
     this.#hold(bytes);
+  }
+
+  /**
+   * Counts a small record that the kernel has read: a cache, or a short part of the record, can keep it in memory. The record counts
+   * once, but the store makes a new string for each read. So the caller must use the result, which is the string of the first read.
+   */
+  chargeSmallRead(key: ByteString, record: ByteString): ByteString {
+    this.chargeMemory(key, record.length);
+    const { loaded } = this.#meter;
+    if (loaded === undefined || record.length < LOADED_BYTES_MIN) return record;
+    const known = loaded.get(key);
+    if (known === record) return known;
+    loaded.set(key, record);
+    return record;
   }
 
   #hold(bytes: number): void {

@@ -23,8 +23,8 @@ export class LimitedBatch extends Batch {
     this.#budget.step(READ_STEPS);
     const record = super.get(key);
     if (record === undefined) return undefined;
-    if (record.length > SMALL_RECORD_BYTES) this.#budget.chargeDiskReadOnce(key, record.length);
-    else this.#budget.chargeMemory(key, record.length);
+    if (record.length <= SMALL_RECORD_BYTES) return this.#budget.chargeSmallRead(key, record);
+    this.#budget.chargeDiskReadOnce(key, record.length);
     return record;
   }
 
@@ -33,11 +33,11 @@ export class LimitedBatch extends Batch {
     const bytesMax = range.bytesMax ?? this.#budget.readBytesLeft + SMALL_RECORD_BYTES * range.limit + 1;
     const entries = super.range({ ...range, bytesMax });
     this.#budget.step(READ_STEPS + RANGE_STEPS * entries.length);
-    for (const [key, { length }] of entries) {
-      if (length > SMALL_RECORD_BYTES) this.#budget.chargeDiskRead(key, length);
-      else this.#budget.chargeMemory(key, length);
-    }
-    return entries;
+    return entries.map(([key, record]) => {
+      if (record.length <= SMALL_RECORD_BYTES) return [key, this.#budget.chargeSmallRead(key, record)];
+      this.#budget.chargeDiskRead(key, record.length);
+      return [key, record];
+    });
   }
 
   override put(key: ByteString, value: ByteString): void {
