@@ -1,3 +1,4 @@
+import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { SMALL_RECORD_BYTES } from "../src/base/layout.ts";
@@ -67,4 +68,24 @@ it("reads of missing records do not push other records out of a cache", () => {
   write("u", "record");
   for (const key of keysOf("o", 10_000)) cache.get(key);
   expect(isCached("u")).toBe(true);
+});
+
+it("a script cannot read large records again for free when its commit has read more than the cache holds", () => {
+  const [count, recordBytes] = [9, 100_000];
+  let readBytes = 0;
+  class CountingStore extends MemoryStore {
+    override get(key: string): string | undefined {
+      const record = super.get(key);
+      readBytes += record?.length ?? 0;
+      return record;
+    }
+  }
+  const driver = new Driver({ store: new CountingStore(), config: { readBytesPerCommit: (count - 1) * recordBytes } });
+  const keys = keysOf("k", count);
+  for (const key of keys) driver.run("SET", key, "x".repeat(recordBytes));
+  driver.machine.flush();
+  readBytes = 0;
+  const script = `for i = 1, 1000 do redis.call('GETRANGE', 'k' .. i % ${count}, 0, 0) end`;
+  driver.commit([...keys.map((key) => ["GETRANGE", key, "0", "0"]), ["EVAL", script, "0"]]);
+  expect(readBytes).toBeLessThan(3 * count * recordBytes);
 });

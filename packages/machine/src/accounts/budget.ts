@@ -120,8 +120,9 @@ class CommitBudget {
   usedSteps = 0;
   usedBytes = 0;
   allocatedBytes = 0;
-  /** The sizes of the large records that were read, by key. */
+  /** The sizes of the large records that were read, by key, and their sum. They must fit into the cache, because they are free now. */
   records: Map<ByteString, number> | undefined = undefined;
+  recordsBytes = 0;
   scripts: ByteSet | undefined = undefined;
 
   constructor({ readBytesPerCommit, stepsPerCommit, writtenBytesPerCommit }: MachineConfig) {
@@ -550,7 +551,16 @@ export class Budget implements Meter {
     if (meter.readBytes < 0)
       throw new OverBudget(meter.readBytesGranted < max ? POSTPONED : errors.commandReadBytes.reply(max));
     // Metrics and other readers outside of the log use the idle meter, on one replica only and also during a commit.
-    if (meter !== this.#idle) (meter.commitBudget.records ??= new Map()).set(key, bytes);
+    if (meter === this.#idle) return;
+    const { commitBudget } = meter;
+    const records = (commitBudget.records ??= new Map());
+    commitBudget.recordsBytes += bytes - (records.get(key) ?? 0);
+    // A commit can read more than its limit: each command gets `READ_BYTES_MIN`, and other units have limits of their own.
+    if (commitBudget.recordsBytes > max) {
+      records.clear();
+      commitBudget.recordsBytes = bytes;
+    }
+    records.set(key, bytes);
   }
 
   /** As `chargeDiskRead`, unless this commit or query has read the record before: then it is in the cache. */
