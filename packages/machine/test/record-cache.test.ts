@@ -70,8 +70,10 @@ it("reads of missing records do not push other records out of a cache", () => {
   expect(isCached("u")).toBe(true);
 });
 
-it("a script cannot read large records again for free when its commit has read more than the cache holds", () => {
-  const [count, recordBytes] = [9, 100_000];
+const [LARGE_COUNT, LARGE_BYTES] = [8, 100_000];
+
+/** Has `count` large values, of which a commit may read `LARGE_COUNT`. */
+function withLargeValues(count: number) {
   let readBytes = 0;
   class CountingStore extends MemoryStore {
     override get(key: string): string | undefined {
@@ -80,12 +82,33 @@ it("a script cannot read large records again for free when its commit has read m
       return record;
     }
   }
-  const driver = new Driver({ store: new CountingStore(), config: { readBytesPerCommit: (count - 1) * recordBytes } });
-  const keys = keysOf("k", count);
-  for (const key of keys) driver.run("SET", key, "x".repeat(recordBytes));
-  driver.machine.flush();
-  readBytes = 0;
-  const script = `for i = 1, 1000 do redis.call('GETRANGE', 'k' .. i % ${count}, 0, 0) end`;
-  driver.commit([...keys.map((key) => ["GETRANGE", key, "0", "0"]), ["EVAL", script, "0"]]);
-  expect(readBytes).toBeLessThan(3 * count * recordBytes);
+  const driver = new Driver({ store: new CountingStore(), config: { readBytesPerCommit: LARGE_COUNT * LARGE_BYTES } });
+  for (const key of keysOf("k", count)) driver.run("SET", key, "x".repeat(LARGE_BYTES));
+  return {
+    driver,
+    cycle: ["EVAL", `for i = 1, 1000 do redis.call('GETRANGE', 'k' .. i % ${count}, 0, 0) end return 1`, "0"],
+    bytesReadBy(run: () => void): number {
+      driver.machine.flush();
+      readBytes = 0;
+      run();
+      return readBytes;
+    },
+  };
+}
+
+it("a script cannot read large records again for free when its commit has read more than the cache holds", () => {
+  const count = 2 * LARGE_COUNT;
+  const { bytesReadBy, cycle, driver } = withLargeValues(count);
+  const reads = keysOf("k", count).map((key) => ["GETRANGE", key, "0", "0"]);
+  expect(bytesReadBy(() => driver.commit([...reads, cycle]))).toBeLessThan(3 * count * LARGE_BYTES);
+});
+
+it("the large record of a user does not push the values of its script out of the cache", () => {
+  const { bytesReadBy, cycle, driver } = withLargeValues(LARGE_COUNT);
+  const patterns = keysOf(`~${"y".repeat(100)}`, 50);
+  const rules = ["HASH", "scrypt$1", "+@all", "resetkeys", "~k*", ...patterns];
+  expect(driver.run("USER.SET", "ann", ...rules)).toMatchObject({ text: "OK" });
+  driver.user = "ann";
+  const run = (): void => expect(driver.run(...cycle)).toMatchObject({ value: 1 });
+  expect(bytesReadBy(run)).toBeLessThan(3 * LARGE_COUNT * LARGE_BYTES);
 });

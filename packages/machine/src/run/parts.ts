@@ -69,6 +69,12 @@ export interface OpenParts extends KernelParts {
   readonly messages: Message[];
 }
 
+/**
+ * Room in the cache for large records that no limit counts, such as a user with many rules. Without it, they would push out the records
+ * that a command reads again for free, and each of those reads would go to the store.
+ */
+const UNCOUNTED_SHARE = 1 / 8;
+
 /** `cacheBytes` limits the memory for records that the store also has. */
 export function openParts(
   store: Store,
@@ -77,7 +83,7 @@ export function openParts(
   cacheBytes: number,
   cluster: Cluster = SOLO_CLUSTER,
 ): OpenParts {
-  const cache = new RecordCache(store, cacheBytes / 4, config.readBytesPerCommit);
+  const cache = new RecordCache(store, cacheBytes / 4, (1 + UNCOUNTED_SHARE) * config.readBytesPerCommit);
   const budget = new Budget(config);
   const batch = new LimitedBatch(cache, budget);
   const meta = unpackMeta(store.get(META_KEY));

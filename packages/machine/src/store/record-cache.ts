@@ -1,7 +1,7 @@
 // Keeps records of the store that were used recently. The oldest half is dropped when the cache is full. Headers of keys
 // have a cache of their own.
 //
-// Large records have their own limit. It is the size that a commit may read, so that a command reads each of them only once.
+// Large records have their own limit. It is a little more than a commit may read, so that a command reads each of them only once.
 //
 // The keys of missing records have a small limit. Most of them belong to deleted records, which commands rarely read again.
 import type { ByteString } from "../base/byte-string.ts";
