@@ -99,7 +99,9 @@ export class Databases {
 
   /** Returns the derived indexes of all databases that pass the test, oldest first. */
   derivedIndexesWhere(test: (derivedIndex: DerivedIndex) => boolean): LocatedDerivedIndex[] {
+    // The order of the map changes with a restart, and a limit can end the search halfway.
     return [...this.#meta.derivedIndexes]
+      .sort(([one], [other]) => one - other)
       .flatMap(([keyspace, all]) => {
         this.#budget.step(Math.floor(all.length / INDEXES_PER_STEP));
         return all.filter(test).map((each) => ({ ...each, database: this.withKeyspace(keyspace)! }));

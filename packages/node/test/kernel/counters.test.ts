@@ -3,6 +3,7 @@ import { LEVEL_MAX } from "@quorate/core";
 import { importCounted } from "@quorate/instrument";
 import {
   COMPILED_MAX,
+  databasePrefix,
   defineModule,
   guardModules,
   MemoryStore,
@@ -221,6 +222,23 @@ describe("the counts", () => {
       expect(restarted.machine.digest, example.lines.join("; ")).toBe(steady.machine.digest);
     }
     expect(raised).toEqual([]);
+  });
+
+  it("are equal after a restart if the step limit ends a search of the derived indexes", () => {
+    const [steady, stopped] = [new Driver(), new Driver()].map((driver) => {
+      for (const user of ["root", "ann"]) driver.run("USER.SET", user, "HASH", "scrypt$1", "+@all");
+      for (let at = 0; at < 16; at++) driver.run(databasePrefix(1), "FEED.CREATE", `feed${at}`, "PREFIX", `${at}:`);
+      driver.run("FEED.CREATE", "last", "PREFIX", "last:");
+      return driver;
+    });
+    const drivers = [steady!, new Driver({ store: stopped!.store })];
+    for (let stepsPerCommand = 1; stepsPerCommand < 30; stepsPerCommand++) {
+      for (const driver of drivers) {
+        Object.assign(driver.machine.config, { stepsPerCommand });
+        driver.run("USER.DROP", "ann");
+      }
+      expect(drivers[1]!.machine.digest).toBe(drivers[0]!.machine.digest);
+    }
   });
 
   it("differ if a module hides a cache", () => {
