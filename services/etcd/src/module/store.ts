@@ -410,8 +410,10 @@ export class Store {
     Object.assign(this.state, { revision, compacted: revision, floor: revision });
   }
 
+  /** Watches cannot read a pending deletion yet, so the delay for its events and all later ones begins when it ends. */
   #scheduleRemoval(): void {
-    this.records.setDeadline(COMPACTION, u48(this.state.compacted), this.context.start + COMPACTION_DELAY_MS);
+    const floor = this.withoutPending(this.state.compacted);
+    this.records.setDeadline(COMPACTION, u48(floor), this.context.start + COMPACTION_DELAY_MS);
   }
 
   /** The keys of a range that may have a head, or that are attached to the lease. */
