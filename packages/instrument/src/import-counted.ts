@@ -1,4 +1,5 @@
 // Counts the module of an application: while the program starts, or in its bundle.
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -26,7 +27,10 @@ export function countModules(filter: RegExp): Plugin {
  * const { tickets } = await importCounted<typeof import("./tickets.ts")>(new URL("./tickets.ts", import.meta.url));
  */
 export async function importCounted<Exports = Record<string, unknown>>(file: URL): Promise<Exports> {
-  const path = fileURLToPath(file);
+  const given = fileURLToPath(file);
+  // The compiler of TypeScript renames the file, and does not rewrite a URL.
+  const compiled = given.replace(/\.(m?)ts$/, ".$1js");
+  const path = !existsSync(given) && existsSync(compiled) ? compiled : given;
   const { metafile, outputFiles } = await build({
     entryPoints: [path],
     outfile: `${path}.counted.js`,
