@@ -115,6 +115,14 @@ it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or ma
 const SHOP = ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web +@all TENANT shop"];
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at));
 
+/** The flushes of a tenant have no entries in the audit log, whose steps would hide those of the feeds. */
+function smallTenant(): FeedDriver {
+  const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
+  for (const line of SHOP) driver.cli(line);
+  driver.user = "web";
+  return driver;
+}
+
 function addFeeds(driver: FeedDriver, count: number): void {
   for (const name of numbers(count)) expect(driver.cli(`FEED.CREATE f${name} PREFIX a`)).toBe("OK");
 }
@@ -143,7 +151,7 @@ it("feeds defer a key that is too large for them, and the write and the other ke
 });
 
 it("the work of 16 feeds for one command is bounded, and a later feed takes no steps from an earlier one", () => {
-  const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
+  const driver = smallTenant();
   addFeeds(driver, 16);
   expect(driver.run("MSET", ...numbers(300).flatMap((at) => [`a${at}`, "x"])).kind).toBe("simple");
   const commandsOf = (name: string) => driver.feed(name).map(({ words }) => words[0]);
@@ -305,7 +313,7 @@ it("eviction leaves the stream of a feed that trims, because its entries do not 
 
 it("a script cannot repeat a flush as often with 16 feeds as without", () => {
   const outcomeWith = (feeds: number): string => {
-    const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
+    const driver = smallTenant();
     addFeeds(driver, feeds);
     return driver.run("EVAL", "for _ = 1, 300 do redis.call('FLUSHDB') end", "0").kind;
   };
