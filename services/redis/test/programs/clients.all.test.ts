@@ -39,7 +39,7 @@ describe.runIf(has("redis-cli"))("redis-cli", () => {
     const cli = (...args: string[]) => run("redis-cli", ["-p", String(port), ...args]);
     // The output contains color codes.
     expect(await cli("HELP", "LOCK.TRY")).toMatch(/LOCK\.TRY\S* \S*key owner milliseconds/);
-    expect(await cli("HELP", "SET")).toMatch(/key value \[NX\|XX\] \[GET\]/);
+    expect(await cli("HELP", "SET")).toMatch(/key value \[NX\|XX\|IFEQ value\|IFNE value\] \[GET\]/);
   });
 
   it("supports --pipe, --scan, --bigkeys and --memkeys", async () => {
