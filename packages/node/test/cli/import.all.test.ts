@@ -80,7 +80,7 @@ it.skipIf(redisVersion() === undefined)(
     };
     const first = await run(from, "--to", to);
     expect(first.stderr).toContain('key "too long" in database 0 was not copied: a value has 8388609 bytes');
-    expect(first.stderr).toContain('kkk" in database 0 was not copied: ERR key exceeds the maximum of 1024 bytes');
+    expect(first.stderr).toMatch(/kkk" in database 0 was not copied: .*key exceeds the maximum of 1024 bytes/);
     expect(first).toMatchObject({ code: 1, stdout: expect.stringContaining(`copied ${keys} of ${keys + 2} keys`) });
 
     const compareAll = async (): Promise<void> => {

@@ -54,7 +54,7 @@ it(
     const document = "[".repeat(12) + list(10_500, "0") + "]".repeat(12);
     expect(await client.run("JSON.SET", "lines", "$", document)).toBe("OK");
     const get = ["JSON.GET", "lines", "INDENT", " ", "NEWLINE", "\n", `$${list(900, "0")}`];
-    const limit = /ERR (the JSON text would have more than|.* exceeds the limit of)/;
+    const limit = /ERR (the JSON text would have more than|the command allocates more than|.* exceeds the limit of)/;
     expect(await client.run(...get)).toMatch(limit);
     client.send(["MULTI"], ["SET", "written", "1"], get, ["EXEC"]);
     expect((await client.replies(4)).at(-1)).toMatch(limit);
