@@ -88,7 +88,8 @@ export class Gateway implements Protocol {
   }
 }
 
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/gs;
+/** The last quote is optional, because a search that fails at the end would begin again at each escaped quote. */
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"?|[-\d][\d.eE+-]*/gs;
 const LONG_INTEGER = /^-?[1-9]\d{15,}$/;
 
 /** `JSON.parse` rounds integers above 2^53, such as the ids of leases. As strings, they stay exact. */
