@@ -49,8 +49,8 @@ export type Message =
       readonly sentAt: Millis;
       readonly echo: Millis;
       readonly heldMs: Millis;
-      /** The newest commit after which the sender took a digest of its state, and that digest. */
       readonly counters: CounterReport;
+      /** The newest commit after which the sender took a digest of its state, and that digest. */
       readonly digestIndex: CommitIndex;
       readonly digest: Digest;
     }
