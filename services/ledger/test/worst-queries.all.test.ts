@@ -62,7 +62,7 @@ it("no trace and no simulation ends a replica with a heap of 512 MB", { timeout:
   ).httpUrl(0);
   for (const [name, [method, ...parameters]] of Object.entries(WORST_QUERIES)) {
     const answer = await ask(url, request(method, parameters));
-    expect(answer.slice(0, 200), name).toMatch(/"result"|exceeds|intrinsic gas/);
+    expect(answer.slice(0, 200), name).toMatch(/"result"|exceeds|allocates more than|intrinsic gas/);
   }
   expect((await rpcWithRetries(url, "eth_sendRawTransactionSync", alice.sign({ to: COUNTER }).raw)).status).toBe("0x1");
 });

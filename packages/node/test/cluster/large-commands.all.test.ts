@@ -109,7 +109,7 @@ it.runIf(process.platform === "linux")(
     const client = await connect(cluster, 0);
     await besideOtherClients(cluster, async () => {
       const before = cpuTicks(cluster.process(0).pid!);
-      const reply = client.run(...script("for i = 1, 4e6 do local a = math.floor(math.sqrt(i)) end return 1"));
+      const reply = client.run(...script("for i = 1, 3e7 do local a = i % 7.5 end return 1"));
       while (cpuTicks(cluster.process(0).pid!) < before + 15) await pause(5);
       cluster.process(0).kill("SIGSTOP");
       await pause(12_000);

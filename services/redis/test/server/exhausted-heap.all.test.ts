@@ -55,7 +55,7 @@ it.each(Object.entries(INPUTS))(
     const client = await RespClient.connect(cluster.redisPort(0));
     for (const words of lines) client.send(words);
     expect((await client.replies(lines.length)).at(-1)).toMatch(
-      /^-ERR the \w+ (exceeds the limit of|is larger than) \d+/,
+      /^-ERR the \w+ (exceeds the limit of|is larger than|allocates more than) \d+/,
     );
     expect(await client.run("SET", "later", "1")).toBe("OK");
   },
