@@ -20,7 +20,7 @@ it.each(Object.keys(PRODUCTS))("a limit ends the command before the heap is full
     script,
     name,
   ]);
-  expect(stdout).toMatch(/^(OK\n)+ERR .*(exceeds the (limit|maximum) of|would have more than) \d+.*\n$/);
+  expect(stdout).toMatch(/^(OK\n)+ERR .*(exceeds the (limit|maximum) of|(would have|allocates) more than) \d+.*\n$/);
 });
 
 it.each(Object.entries(SLOW_PRODUCTS))("the limit of steps ends the command: %s", (_, commands) => {
