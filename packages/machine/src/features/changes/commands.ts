@@ -92,7 +92,7 @@ export const changeCommands: BuiltInFamily = {
         const readers = user === SYSTEM ? undefined : commands.readers;
         return array(
           args.map((key) => {
-            // A pop sleeps if its keys are missing, and it would wait forever for a key that nobody can create.
+            // A blocking pop sleeps if this command finds no key. The keyspace refuses a key of this length, so the pop would never wake.
             if (key.length > context.config.keyBytesMax) throw errors.keyTooLong(context.config.keyBytesMax);
             const entry = keys.read(key);
             const type = bulk(entry?.type ?? "none");
