@@ -68,7 +68,10 @@ try {
   const [code] = await once(tests, "exit");
   await kills.stop();
   console.log(`replicas: ${replicas}, kills: ${kills.count}`);
-  process.exitCode = code ?? 1;
+  // The declared steps must cover ordinary commands, because only they apply during an upgrade.
+  const decisions = await cluster.counterDecisions();
+  if (decisions > 0) console.error(`test:bullmq: the counters have changed the cost of ${decisions} commands`);
+  process.exitCode = decisions > 0 ? 1 : (code ?? 1);
 } finally {
   await endScope();
 }

@@ -132,6 +132,8 @@ if (args.includes("--tenant")) {
 const rows: string[] = [];
 const missing: string[] = [];
 const total = { real: 0, own: 0 };
+/** The declared steps must cover ordinary commands, because only they apply during an upgrade. */
+const withRaisedCosts: string[] = [];
 for (const unit of chosen.length > 0 ? chosen : UNITS) {
   // Some tests change the configuration and leave it so.
   const server = await RedisServer.start();
@@ -139,7 +141,10 @@ for (const unit of chosen.length > 0 ? chosen : UNITS) {
   await server.stop();
   const real = isAclUnit(unit) ? allTestsOf(onRedis) : onRedis;
   const target = isAclUnit(unit) || unit === "scripting" ? await startProcessCluster({ durability: "os" }) : cluster;
+  const decisions = await target.counterDecisions();
   const own = await runUnit(tests, unit, target.redisPort(0), LOCKING_OUT);
+  // The users that these units leave behind close the metrics.
+  if (!isAclUnit(unit) && (await target.counterDecisions()) > decisions) withRaisedCosts.push(unit);
   let passed = 0;
   for (const [title, count] of real.passed) {
     const here = Math.min(count, own.passed.get(title) ?? 0);
@@ -180,5 +185,6 @@ if (args.includes("--write")) {
 }
 const unexplained = missing.filter((row) => row.includes(NO_REASON));
 for (const row of unexplained) console.error(`test:redis: a test fails without an entry in reasons.ts: ${row}`);
+for (const unit of withRaisedCosts) console.error(`test:redis: the counters have changed the cost of a command in ${unit}`);
 await endScope();
-process.exit(unexplained.length === 0 ? 0 : 1);
+process.exit(unexplained.length + withRaisedCosts.length === 0 ? 0 : 1);

@@ -125,6 +125,7 @@ export {
   checkLimits,
   DEFAULT_LIMITS,
   FRAME_BYTES_MAX,
+  cacheBytesFor,
   heapBytesFor,
   type Limits,
   VALUE_BYTES_MAX,

@@ -30,14 +30,18 @@ export const DEFAULT_LIMITS: Limits = {
 export const VALUE_BYTES_MAX: number = 32 * 1024 * 1024;
 
 /** The lowest `allocatedBytesPerCommand`. The default is the highest. */
-export const ALLOCATED_BYTES_MIN: number = 256 * 1024 * 1024;
+export const ALLOCATED_BYTES_MIN: number = 192 * 1024 * 1024;
 
-/** The heap for the code, the caches and the replies of a commit. */
-const HEAP_BASE_BYTES = 192 * 1024 * 1024;
+/**
+ * The heap that is in use beside the running command. In MiB: code 48, cached keys 32, cached large records 72, compiled scripts and
+ * contracts 48, changes of earlier commits 8, and the replies and records of the other commands of the commit 64.
+ */
+const HEAP_BASE_BYTES = 272 * 1024 * 1024;
 /** A replica holds a larger value this many times: in parts of commands, in records and in replies. */
 const HEAP_VALUES = 32;
 /** The counted bytes are estimates, and the garbage collector needs free space. */
 const HEAP_PER_ALLOCATED_BYTE = 1.25;
+const CACHE_BYTES_MAX = 128 * 1024 * 1024;
 
 type MemoryLimits = Pick<Limits, "allocatedBytesPerCommand" | "valueBytesMax">;
 
@@ -45,6 +49,11 @@ type MemoryLimits = Pick<Limits, "allocatedBytesPerCommand" | "valueBytesMax">;
 export function heapBytesFor({ allocatedBytesPerCommand, valueBytesMax }: MemoryLimits): number {
   const extraValueBytes = valueBytesMax - DEFAULT_LIMITS.valueBytesMax;
   return HEAP_BASE_BYTES + HEAP_VALUES * extraValueBytes + HEAP_PER_ALLOCATED_BYTE * allocatedBytesPerCommand;
+}
+
+/** The memory for cached keys and small records. Above the smallest heap, it takes a part of the garbage collector's free space. */
+export function cacheBytesFor(heapBytes: number): number {
+  return Math.min(CACHE_BYTES_MAX, heapBytes / 16);
 }
 
 /** The highest `allocatedBytesPerCommand` that fits into a heap, in whole MiB. If none fits, the lowest one. */

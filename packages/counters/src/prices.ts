@@ -401,8 +401,11 @@ export function printJson(value: unknown, replacer?: Any, space?: string | numbe
 
 export function slice(value: Any, ...args: Any[]): Any {
   // A part of a string shares its memory.
-  if (typeof value === "string") counters.bytes -= STRING_BYTES;
-  else if (isList(value)) {
+  if (typeof value === "string") {
+    counters.bytes -= STRING_BYTES;
+    return value.slice(args[0], args[1]);
+  }
+  if (isList(value)) {
     const count = spanOf(value.length, args[0], args[1]);
     create(4, bytesFor(value, count));
     visit(value, count);
@@ -451,11 +454,12 @@ function indexOfLong(text: string, needle: string, from: number): number {
 }
 
 export function indexOf(value: Any, ...args: Any[]): Any {
-  if (typeof value === "string" && typeof args[0] === "string" && args[0].length > NEEDLE_LENGTH_MAX)
+  const isText = typeof value === "string";
+  if (isText && typeof args[0] === "string" && args[0].length > NEEDLE_LENGTH_MAX)
     return indexOfLong(value, args[0], positive(args[1]));
-  const at = value.indexOf(...args);
-  if (typeof value === "string" || isList(value))
-    searched(value, args[0], positive((at < 0 ? value.length : at) - positive(args[1])));
+  // V8 has a fast path for a call whose receiver and arguments it knows.
+  const at = isText ? value.indexOf(args[0], args[1]) : value.indexOf(...args);
+  if (isText || isList(value)) searched(value, args[0], positive((at < 0 ? value.length : at) - positive(args[1])));
   return at;
 }
 
@@ -486,7 +490,8 @@ function countJoin(list: Any, separatorLength: number): void {
   // A sparse array can be very long, so the loop is paid before it runs.
   create(4 * list.length, STRING_BYTES + (POINTER_BYTES + textBytes(separatorLength)) * list.length);
   visit(list, list.length);
-  let [ticks, bytes] = [0, 0];
+  let ticks = 0;
+  let bytes = 0;
   for (let at = 0; at < list.length; at++) {
     const item = list[at];
     if (typeof item === "string") bytes += textBytes(item.length);
@@ -579,16 +584,19 @@ function* countedMatches(matches: Iterable<RegExpMatchArray>): Generator<RegExpM
 
 function replaced(text: string, isAll: boolean, pattern: Any, by: Any): string {
   const count = countMatches(text, pattern, isAll ? Number.POSITIVE_INFINITY : 1);
-  const method = isAll && typeof pattern === "string" ? "replaceAll" : "replace";
-  if (typeof by !== "function") {
+  let replacement = by;
+  if (typeof by === "function") {
+    create(32 * count, STRING_BYTES + textBytes(text.length) + 256 * count);
+    replacement = (...found: unknown[]) => sum(String(by(...found)));
+  } else {
+    const template = String(by);
     // `$&` and `$1` repeat parts of one match, but the other forms repeat the text around it.
-    const references = String(by).split("$").length - 1;
-    const repeated = references * text.length * (/\$[`']/.test(by) ? count : 1);
-    create(16 * count, STRING_BYTES * (1 + count) + textBytes(text.length + repeated + count * String(by).length));
-    return text[method](pattern, by);
+    const repeated = template.includes("$")
+      ? (template.split("$").length - 1) * text.length * (/\$[`']/.test(template) ? count : 1)
+      : 0;
+    create(16 * count, STRING_BYTES * (1 + count) + textBytes(text.length + repeated + count * template.length));
   }
-  create(32 * count, STRING_BYTES + textBytes(text.length) + 256 * count);
-  return text[method](pattern, (...found: unknown[]) => sum(String(by(...found))));
+  return isAll && typeof pattern === "string" ? text.replaceAll(pattern, replacement) : text.replace(pattern, replacement);
 }
 
 export function replace(value: Any, ...args: Any[]): Any {

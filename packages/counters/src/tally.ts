@@ -177,6 +177,14 @@ export function allocate(bytes: number): void {
   charge(0, bytes);
 }
 
+/** Call it before code whose objects are all garbage at its end, and pass the result to `releaseBytes`. */
+export const markBytes = (): number => running?.mark() ?? 0;
+
+/** Returns the bytes that the running work has allocated since the mark. No object of that time may still be in use. */
+export function releaseBytes(mark: number): void {
+  running?.release(mark);
+}
+
 /**
  * Runs a function that no unit of work pays for, and that no limit interrupts. Use it only for a small, bounded amount of work that
  * differs between replicas or must not stop halfway. For a cache, use `cached` of `@quorate/machine`.

@@ -9,6 +9,7 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { RLP } from "@ethereumjs/rlp";
+import { Tally } from "@quorate/counters";
 import {
   type Address,
   type Block,
@@ -45,6 +46,8 @@ const KZG: Address = `0x${"a".padStart(40, "0")}`;
 const BLOB_TYPE = "0x03";
 /** Recovery in JavaScript takes longer than most tests, so only some of them check the sender. */
 const RECOVER_EVERY = 16;
+/** The counters of a replica must not change the cost of a transaction within the default limits. These are the figures of the kernel. */
+const [STEPS_MAX, ALLOCATED_BYTES, TICKS_PER_STEP, LEDGER_STEPS] = [5_000_000, 2 ** 30, 128, 300];
 /** The argument of a process that runs files for its parent. */
 const WORKER = "--worker";
 
@@ -89,7 +92,13 @@ function runCase(test: StateTest, expected: Expectation, usesCancun: boolean, re
     if (transaction.gas > Number.MAX_SAFE_INTEGER) return { kind: "skipped", why: "gas above 2^53" };
     const { sender } = test.transaction;
     const from = recovers || sender === undefined ? senderOf(transaction, recoverKey) : sender;
-    const result = from === undefined ? undefined : execute(transaction, from, blockOf(test), state, { usesCancun });
+    const [block, cost] = [blockOf(test), { steps: LEDGER_STEPS }];
+    const options = { usesCancun, onSteps: (steps: number) => void (cost.steps += steps) };
+    const tally = new Tally({ exceeded: () => undefined, long() {} }, 2 ** 40, ALLOCATED_BYTES);
+    const result = from === undefined ? undefined : execute(transaction, from, block, state, options);
+    tally.end();
+    if (cost.steps <= STEPS_MAX && (tally.exceeded !== undefined || tally.ticks > TICKS_PER_STEP * cost.steps))
+      return { kind: "failed", why: `${tally.ticks} ticks and ${tally.bytes} bytes for ${cost.steps} steps` };
     if (result?.kind === "executed") {
       state.apply(result.changes);
       [logs, outcome] = [result.logs, result.status];

@@ -2,7 +2,7 @@
 //
 // Steps and memory are counted at fixed places in the code, so every replica stops a script at the same point. The depth of
 // calls is counted in bytes of stack for the same reason; see `stack.ts`.
-import { allocate } from "@quorate/counters";
+import { allocate, markBytes, releaseBytes } from "@quorate/counters";
 import { LimitError, LuaError } from "./errors.ts";
 import { isPrintedWhole, numberText, parseNumber } from "./numbers.ts";
 import { HASHED_LENGTH_MAX } from "./slots.ts";
@@ -73,6 +73,8 @@ export class Runtime {
   #longAt = 0;
   #onLong: Limits["onLong"];
   memory = 0;
+  /** The number of times that a library function or an operator has called a function of the script. */
+  callbacks = 0;
   /** Bytes of stack that no call uses. */
   stack: number = STACK_BYTES;
   /** The part of `stack` that calls must leave free. */
@@ -93,6 +95,7 @@ export class Runtime {
     this.grant(limits.steps);
     this.#onLong = limits.onLong;
     this.memory = limits.memoryBytes;
+    this.callbacks = 0;
     this.stack = STACK_BYTES;
     this.#reserved = 0;
     this.site = NOWHERE;
@@ -166,7 +169,10 @@ export class Runtime {
   toNumber(value: LuaValue): number | undefined {
     if (typeof value !== "string") return typeof value === "number" ? value : undefined;
     this.work(PARSE_STEPS);
-    return parseNumber(this.scanned(value));
+    const mark = markBytes();
+    const number = parseNumber(this.scanned(value));
+    releaseBytes(mark);
+    return number;
   }
 
   toText(value: LuaValue): string | undefined {
@@ -370,12 +376,19 @@ export class Runtime {
     return result;
   }
 
-  readonly method = (object: LuaValue, name: string, site: Site, args: readonly LuaValue[]): LuaResult =>
-    this.call(this.index(object, name, site), site, [object, ...args]);
+  readonly method = (object: LuaValue, name: string, site: Site, args: readonly LuaValue[]): LuaResult => {
+    const callee = this.index(object, name, site);
+    // The list is garbage after the call, and `call` counts it as stack until then.
+    const mark = markBytes();
+    const values = [object, ...args];
+    releaseBytes(mark);
+    return this.call(callee, site, values);
+  };
 
   /** Calls a function of the script from a library function. */
   callback(callee: LuaValue, args: readonly LuaValue[]): LuaResult {
     const { site } = this;
+    this.callbacks++;
     const before = this.enter(CALLBACK_BYTES);
     const result = this.call(callee, NOWHERE, args);
     this.stack = before;
@@ -421,8 +434,13 @@ export class Runtime {
 
   arithmetic(event: string, a: LuaValue, b: LuaValue, site: Site): LuaValue {
     const [left, right] = [this.toNumber(a), this.toNumber(b)];
-    if (left !== undefined && right !== undefined)
-      return event === "__pow" ? this.#power(left, right) : OPERATIONS[event]!(left, right);
+    if (left !== undefined && right !== undefined) {
+      if (event !== "__pow") return OPERATIONS[event]!(left, right);
+      const mark = markBytes();
+      const result = this.#power(left, right);
+      releaseBytes(mark);
+      return result;
+    }
     const handler = this.metamethod(a, event) ?? this.metamethod(b, event);
     if (handler !== undefined) return one(this.callback(handler, [a, b]));
     const wrong = left === undefined ? a : b;

@@ -9,7 +9,7 @@ const OPTIONS = { limits: { steps: 200_000, memoryBytes: 50_000_000 }, seed: () 
 
 const run = (engine: LuaEngine, source: string): LuaValue => engine.run(engine.compile(source, "lua"), OPTIONS);
 
-function countsOf(engine: LuaEngine, source: string): unknown {
+function countsOf(engine: LuaEngine, source: string) {
   const tally = new Tally({ exceeded: () => undefined, long() {} }, 2 ** 40, 2 ** 30);
   try {
     run(engine, source);
@@ -32,6 +32,20 @@ it("a script has the same counts in its first run on an engine as in its second"
     const engine = new LuaEngine();
     expect(countsOf(engine, source)).toEqual(countsOf(engine, source));
   }
+});
+
+it.for(["math.floor(i / 2)", "tonumber('12')", "i ^ 1.5", "string.byte(s)", "string.match(s, 'x')", "bit.band(i, 3)", "type(i)"])(
+  "a loop of %s counts no bytes for its garbage",
+  (expression) => {
+    const bytesOf = (passes: number): number =>
+      countsOf(new LuaEngine(), `local s, x = 'abc' for i = 1, ${passes} do x = ${expression} end`).bytes;
+    expect(bytesOf(9000)).toBe(bytesOf(1000));
+  },
+);
+
+it("a function of the string library counts what its callback keeps", () => {
+  const source = "local kept = {} for i = 1, 1000 do string.gsub('a', 'a', function() kept[i] = ('x'):rep(100) end) end";
+  expect(countsOf(new LuaEngine(), source).bytes).toBeGreaterThan(100_000);
 });
 
 it("a string that a script builds from a key takes one byte for each character", () => {

@@ -441,6 +441,7 @@ export class Machine {
     const needsCounts = hasCounterDecided || this.isUpgrading !== wasUpgrading;
     if (parts.flusher.isFull || isFlushDue || isChangingDigester || isRaised || needsCounts)
       yield* parts.flusher.flush(context.index);
+    parts.budget.endCommit();
     if (removesKey && parts.digests.digester !== digester) {
       yield* parts.digests.moveAtOnce(context.index);
       this.#reopen();

@@ -61,3 +61,4 @@ export { createLogger, type RootLogger } from "./telemetry/logger.ts";
 export { type StartStep, StartSteps } from "./telemetry/start-steps.ts";
 export { BreakableTransport, type LinkFaults, NO_LINK_FAULTS } from "./transport/breakable-transport.ts";
 export type { Transport } from "./transport/transport.ts";
+export { heapLimitBytes } from "./heap-limit.ts";

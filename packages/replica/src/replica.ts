@@ -4,8 +4,8 @@
 // instance recovers from the other members, and servers see a recovering replica. Any other error stops the replica
 // within `FAILURE_CLOSE_MS`, so that a service manager can start it again.
 
+import { heapLimitBytes } from "./heap-limit.ts";
 import type { KeyObject } from "node:crypto";
-import { getHeapStatistics } from "node:v8";
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
 import {
   type BlockRef,
@@ -170,7 +170,7 @@ const OPEN_BACKUPS_MAX = 8;
 function checkHeap(limits: Limits): void {
   const [needed, heap] = [
     Math.ceil(heapBytesFor(limits) / 2 ** 20),
-    Math.floor(getHeapStatistics().heap_size_limit / 2 ** 20),
+    Math.floor(heapLimitBytes() / 2 ** 20),
   ];
   if (heap >= needed) return;
   throw new ConfigurationError(

@@ -196,6 +196,18 @@ export class ProcessCluster {
     return `http://127.0.0.1:${this.port(index, "etcd")}`;
   }
 
+  /** The commands that the counters of the build have stopped or made more expensive, since the serving replicas started. */
+  async counterDecisions(): Promise<number> {
+    let most = 0;
+    for (const index of this.serving) {
+      const text = await (await fetch(`${this.httpUrl(index)}/metrics`)).text();
+      const samples = [...text.matchAll(/^quorate_(?:raised_costs|runaway_commands)_total\S* (\d+)$/gm)];
+      if (samples.length === 0) throw new Error(`r${index + 1} has no metrics of the counters`);
+      most = Math.max(most, samples.reduce((sum, [, count]) => sum + Number(count), 0));
+    }
+    return most;
+  }
+
   /** The folder with the replica's configuration, key, data and log. */
   directoryOf(index: number): string {
     return join(this.#parts.directory, `r${index + 1}`);

@@ -1,4 +1,5 @@
 // Arguments of library functions, checked as Lua's C libraries check them.
+import { allocate, markBytes, releaseBytes } from "@quorate/counters";
 import type { Runtime } from "../runtime.ts";
 import { LuaTable } from "../table.ts";
 import { type LuaFunction, type LuaResult, type LuaValue, typeName } from "../value.ts";
@@ -82,8 +83,41 @@ export function library(runtime: Runtime, functions: Readonly<Record<string, Lib
 export function bind(runtime: Runtime, name: string, run: LibraryFunction): LuaFunction {
   return (...values) => {
     runtime.tick();
-    return run(new Arguments(runtime, name, values), runtime);
+    // No function keeps this object, and the stack limits the calls that are under way.
+    const mark = markBytes();
+    const args = new Arguments(runtime, name, values);
+    releaseBytes(mark);
+    return run(args, runtime);
   };
+}
+
+/** V8 copies the characters of a shorter string. A longer one can keep its parts in memory, or the string of which it is a part. */
+const FLAT_LENGTH = 13;
+const FLAT_STRING_BYTES = 32;
+const RESULTS_BYTES = 48;
+
+const isSmall = (value: LuaResult): boolean =>
+  typeof value === "string" ? value.length < FLAT_LENGTH : typeof value !== "object" && typeof value !== "function";
+
+/**
+ * As `library`, for functions that change no table. If such a function has called no function of the script, only its results can keep
+ * its objects in memory. So a call with small results gets its bytes back, and a long loop does not reach the limit of allocation.
+ */
+export function pureLibrary(runtime: Runtime, functions: Readonly<Record<string, LibraryFunction>>): LuaTable {
+  const releasing =
+    (run: LibraryFunction): LibraryFunction =>
+    (args) => {
+      const { callbacks } = runtime;
+      const mark = markBytes();
+      const result = run(args, runtime);
+      if (runtime.callbacks !== callbacks || !(Array.isArray(result) ? result.every(isSmall) : isSmall(result)))
+        return result;
+      releaseBytes(mark);
+      if (typeof result === "string") allocate(FLAT_STRING_BYTES);
+      else if (Array.isArray(result)) allocate(RESULTS_BYTES + FLAT_STRING_BYTES * result.length);
+      return result;
+    };
+  return library(runtime, Object.fromEntries(Object.entries(functions).map(([name, run]) => [name, releasing(run)])));
 }
 
 /** Memory of a replaced part, besides its text. */

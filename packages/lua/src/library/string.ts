@@ -2,7 +2,7 @@
 import type { Runtime } from "../runtime.ts";
 import { LuaTable } from "../table.ts";
 import { isTrue, type LuaValue, one, typeName } from "../value.ts";
-import { type Arguments, bind, type LibraryFunction, library, replaceEach } from "./arguments.ts";
+import { type Arguments, bind, type LibraryFunction, pureLibrary, replaceEach } from "./arguments.ts";
 import { format } from "./format.ts";
 import { Matcher } from "./patterns.ts";
 
@@ -50,12 +50,16 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
       return undefined;
     });
   };
-  const table = library(runtime, {
+  const table = pureLibrary(runtime, {
     byte(args) {
       const text = args.string(1);
       const first = position(args.integer(2, 1), text.length);
       const last = Math.min(position(args.integer(3, first), text.length), text.length);
       if (last - first >= 8000) throw runtime.error("string slice too long");
+      if (first === last && first >= 1) {
+        runtime.tick();
+        return text.charCodeAt(first - 1);
+      }
       const codes: number[] = [];
       for (let at = Math.max(first, 1); at <= last; at++) codes.push(text.charCodeAt(at - 1));
       return runtime.copied(codes);

@@ -48,6 +48,8 @@ const UNPACKED_PER_STEP = 4;
 export const TICKS_PER_STEP = 128;
 /** The ticks of this many steps cost nothing, so that a small command has the price that it declares. */
 const FREE_STEPS = 64;
+/** Beside the records of a large command, a query or another command may allocate at least this share of its limit. */
+const ALLOCATION_SHARE_MIN = 1 / 8;
 /** A passive capture may allocate this much, even if its command has nothing left. */
 const PASSIVE_ALLOCATION_MIN = 1024 * 1024;
 
@@ -263,6 +265,11 @@ export class Budget implements Meter {
     this.#refillIdle();
   }
 
+  /** The records of the commit are in the store now, or they are few. */
+  endCommit(): void {
+    this.#idle.commitBudget.usedBytes = 0;
+  }
+
   #refillIdle(): void {
     this.#idle.give(AMPLE, AMPLE, AMPLE, 0);
     this.#idle.freeLoads = AMPLE;
@@ -335,6 +342,9 @@ export class Budget implements Meter {
     // The units inside a command share its heap. Hooks finish what the commands of their commit have begun.
     if (outer.budgetClass !== "background") bytes = Math.max(0, outer.tally!.bytesLeft);
     else if (budgetClass === "background") bytes = Math.min(ALLOCATION_MAX, bytes + commitBudget.allocatedBytes);
+    // The records of a commit stay in the heap until its end. A command that needs their memory is postponed.
+    else if (budgetClass === "query" || !meter.isWhole)
+      bytes = Math.max(Math.floor(ALLOCATION_SHARE_MIN * bytes), bytes - outer.commitBudget.usedBytes);
     this.#beginTally(meter, bytes);
   }
 

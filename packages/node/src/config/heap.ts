@@ -1,6 +1,6 @@
 // The heap that a replica can have on this machine. The limits of a new cluster follow from it.
 import { totalmem } from "node:os";
-import { getHeapStatistics } from "node:v8";
+import { heapLimitBytes } from "@quorate/replica";
 
 /**
  * The heap for each of this many replicas on this machine. All of them run the same command at the same time, so they share the
@@ -9,5 +9,5 @@ import { getHeapStatistics } from "node:v8";
 export function heapBytesOfMachine(replicas = 1): number {
   // Without a limit of the container, Node.js returns 0, undefined or a huge number.
   const memory = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
-  return Math.min(getHeapStatistics().heap_size_limit, memory / (replicas + 1));
+  return Math.min(heapLimitBytes(), memory / (replicas + 1));
 }

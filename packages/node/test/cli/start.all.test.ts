@@ -137,7 +137,7 @@ describe("start", () => {
 
   it("exits 7 if the heap is too small for the limits, and names the option of Node.js", async () => {
     const { config } = await initialize("--value-mib", "32", "--heap-mib", "1280");
-    const limits = { valueBytesMax: 32 * 2 ** 20, allocatedBytesPerCommand: 256 * 2 ** 20 };
+    const limits = { valueBytesMax: 32 * 2 ** 20, allocatedBytesPerCommand: 192 * 2 ** 20 };
     const { code, stderr } = await runProcess(["--max-old-space-size=256"], ["--config", config, ...FREE_PORTS]);
     expect(code).toBe(7);
     expect(stderr).toContain(`--max-old-space-size=${heapBytesFor(limits) / 2 ** 20}`);

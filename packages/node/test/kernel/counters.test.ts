@@ -17,9 +17,9 @@ import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { call, createLocalCluster } from "../../src/index.ts";
 import { allModules, EXAMPLE_GENESIS } from "../../src/services/services.ts";
-import { EXAMPLES, grown, userOf, type Words } from "./examples.ts";
+import { COMMANDS, EXAMPLES, type Example, grown, userOf, type Words } from "./examples.ts";
 import { runaway, withHiddenCache } from "./runaway.counted.ts";
-import { World } from "./world.ts";
+import { PORTABLE_MODULES, World } from "./world.ts";
 
 const ALLOCATED_BYTES = 2 * 1024 * 1024;
 const config = {
@@ -199,13 +199,19 @@ it("the counters stop a loop of PFCOUNT of a missing key, but do not raise the c
 });
 
 describe("the counts", () => {
-  it("are equal after a restart and beside queries, and raise the cost of no example", () => {
+  it("are equal after a restart, beside queries, on another platform and at each step limit, and raise the cost of no example", () => {
     const [steady, store] = [new World(), new MemoryStore()];
     const raised: string[] = [];
     steady.machine.observer.costRaised = () => raised.push(steady.machine.lastWork.kind);
-    let restarted = new World({}, store);
+    const start = (): World => new World({}, store, false, PORTABLE_MODULES);
+    let restarted = start();
+    const stepLimits = scaled({ small: [8], all: [2, 4, 8, 16, 32, 64, 128], long: [1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64, 96, 128] });
     const size = scaled({ small: 0, all: 200, long: 200 });
-    for (const example of EXAMPLES) {
+    const send: Example = {
+      command: COMMANDS.get("eth.send")!,
+      lines: [["ETH.SEND", steady.wallet.sign({ to: steady.wallet.address }).raw]],
+    };
+    for (const example of [send, ...EXAMPLES]) {
       // These would remove the users or the limits that later examples need.
       if (example.command.flags.includes("admin") && !/^(AUDIT|FT|FEED|FUNCTION|SCRIPT)/.test(example.command.name))
         continue;
@@ -213,9 +219,19 @@ describe("the counts", () => {
       const lines = [...(size === 0 ? example.lines : grown(example.lines, size)), ["FLUSHALL"]];
       for (const [at, words] of lines.entries()) {
         if (at === lines.length - 2) {
-          const { time } = restarted;
-          restarted = Object.assign(new World({}, restarted.store), { time });
+          restarted.machine.flush();
+          restarted = Object.assign(start(), { time: restarted.time });
           steady.read(user, ...words);
+          // Work that stops halfway shows the order in which the kernel has called a module.
+          for (const world of [steady, restarted]) {
+            const { config: limits } = world.machine;
+            const { stepsPerCommand } = limits;
+            for (const steps of stepLimits) {
+              Object.assign(limits, { stepsPerCommand: steps });
+              if (world.all(user, [words])[0]!.kind !== "error") break;
+            }
+            Object.assign(limits, { stepsPerCommand });
+          }
         }
         for (const world of [steady, restarted]) world.all(user, [words]);
       }

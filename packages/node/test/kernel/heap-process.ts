@@ -1,7 +1,8 @@
 // Runs the worst inputs on a machine with a sixteenth of the default limits, and prints the name of each before it runs.
-import { DEFAULT_CONFIG, type Entry, MemoryStore, type Range, type Write } from "@quorate/machine";
+import { DEFAULT_CONFIG } from "@quorate/machine";
 import { copiesOf, EXAMPLES, userOf } from "./examples.ts";
 import { BACKGROUND_LOADS, DEADLINE_LOADS, hostileUserOf } from "./loads.ts";
+import { OffHeapStore } from "./off-heap-store.ts";
 import { DUE_MS, World } from "./world.ts";
 import { type Input, inputsOf, productsOf } from "./worst.ts";
 
@@ -16,37 +17,6 @@ const CONFIG = {
 };
 /** Together, so many of the largest values exceed the heap. */
 const COPIES = 160;
-
-/** Keeps large records outside of the heap, as a store on disk does. */
-class OffHeapStore extends MemoryStore {
-  readonly #large = new Map<string, Buffer>();
-
-  override commit(index: number, writes: readonly Write[]): void {
-    const small = writes.map(([key, value]): Write => {
-      this.#large.delete(key);
-      if (value === undefined || value.length < 1024)
-        return [key, value && Buffer.from(value, "latin1").toString("latin1")];
-      this.#large.set(key, Buffer.from(value, "latin1"));
-      return [key, ""];
-    });
-    super.commit(index, small);
-  }
-
-  override get(key: string): string | undefined {
-    return this.#large.get(key)?.toString("latin1") ?? super.get(key);
-  }
-
-  override range(range: Range): Entry[] {
-    const entries: Entry[] = [];
-    let bytes = 0;
-    for (const [key] of super.range(range)) {
-      entries.push([key, this.get(key)!]);
-      bytes += entries.at(-1)![1].length;
-      if (bytes >= (range.bytesMax ?? Infinity)) break;
-    }
-    return entries;
-  }
-}
 
 function start(name: string): World {
   console.log(name);

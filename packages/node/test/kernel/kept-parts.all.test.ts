@@ -1,7 +1,6 @@
 // V8 keeps a whole string in memory as long as a part of it is in use. Scripts, timers and votes run commands whose words are such parts.
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { MemoryStore } from "@quorate/machine";
 import { Runner } from "@quorate/machine/internals";
 import { RespClient } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
@@ -9,6 +8,7 @@ import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, expect, it, onTestFinished } from "vitest";
 import { TestClient } from "../../../../services/etcd/test/client.ts";
 import { copiesOf, EXAMPLES, type Example, FAMILIES, userOf, type Words } from "./examples.ts";
+import { OffHeapStore } from "./off-heap-store.ts";
 import { World } from "./world.ts";
 
 const WHOLE_BYTES = 2 * 2 ** 20;
@@ -83,17 +83,9 @@ it("a script that reads short parts of long strings leaves none of them in memor
   expect(wholesKeptBy([run])).toBe(0);
 });
 
-/** Makes a new string for each read, as a store on disk does. */
-class CopyingStore extends MemoryStore {
-  override get(key: string): string | undefined {
-    const value = super.get(key);
-    return value && Buffer.from(value, "latin1").toString("latin1");
-  }
-}
-
 it("a command keeps one copy of a small record, even if the cache drops the record between its reads", () => {
   const [reads, recordBytes] = [20_000, 4090];
-  const driver = new Driver({ store: new CopyingStore(), cacheBytes: 256 * 1024 });
+  const driver = new Driver({ store: new OffHeapStore(), cacheBytes: 256 * 1024 });
   for (let key = 0; key < 100; key++) driver.run("SET", String(key), "x".repeat(recordBytes));
   driver.machine.flush();
   const heapBytes: number[] = [];

@@ -9,7 +9,7 @@ it("a replica with a heap of 512 MB refuses a script that compiles a table with 
   atEnd(() => client.close());
   const script = "loadstring('return {' .. ('a,'):rep(1.5e6) .. '}') return 1";
   for (const name of ["EVAL", "EVAL_RO"])
-    expect(await client.run(name, script, "0")).toContain("allocates more than 268435456 bytes");
+    expect(await client.run(name, script, "0")).toContain("allocates more than 201326592 bytes");
   expect(await client.run("EVAL", "return 1", "0")).toBe(":1");
   expect(await (await fetch(`${cluster.httpUrl(0)}/metrics`)).text()).toContain(
     'quorate_runaway_commands_total{limit="bytes"} 2',

@@ -37,6 +37,13 @@ export const runaway: Module = defineModule({
       let text = "x";
       return forever(() => (text += text).charCodeAt(0));
     },
+    hoard: {
+      readonly: true,
+      run() {
+        const kept: string[] = [];
+        return forever(() => kept[kept.push("x".repeat(900_000)) - 1]!.charCodeAt(1));
+      },
+    },
     read: { readonly: true, run: () => forever(() => undefined) },
     written: { readonly: true, run: (state) => state.get("written") ?? false },
     sum(_, [count]) {

@@ -1,4 +1,5 @@
 // A machine with all services, for the checks of the kernel. Each module gets all checks from its examples.
+import { type RecoverKey, recoverKey } from "@quorate/evm";
 import {
   type CommandDefinition,
   type MachineConfig,
@@ -52,13 +53,17 @@ const armToken: CommandDefinition = {
   },
 };
 
-export const MODULES = [
+const modulesWith = (recover?: RecoverKey) => [
   // The driver loads the module of Redis, and the ledger needs a genesis.
   ...SERVICES.flatMap(({ module, name }) => (name === "redis" || name === "ledger" ? [] : (module ?? []))),
-  moduleFor([new Wallet(1)], { emptyBlockSeconds: DUE_MS / 1000 }),
+  moduleFor([new Wallet(1)], { emptyBlockSeconds: DUE_MS / 1000 }, recover),
   presenceModule,
   moduleOf({ name: "arm", title: "", commands: [armStake, armToken] }),
 ];
+
+export const MODULES = modulesWith();
+/** The modules of a replica on a platform without native libraries. */
+export const PORTABLE_MODULES = modulesWith(recoverKey);
 
 /** `root` administers. `ann` is in the tenant `shop`, `eve` in the tenant `noisy`, and `mallory` in none. */
 export class World extends Driver {

@@ -152,13 +152,13 @@ it("a cluster is upgraded, rolled back and raised under load, and no client sees
 
 const garbageScript = (passes: number): string[] => [
   "EVAL",
-  "--more\nredis.call('INCR', 'done') for i = 1, ARGV[1] do string.format('%5s', 'x') end",
+  "--more\nredis.call('INCR', 'done') for i = 1, ARGV[1] do string.format('%15s', 'x') end",
   "0",
   String(passes),
 ];
 
 it("an upgrade to a build with other counts, and its rollback, keep the states equal beside commands at the limit", async () => {
-  // A command may allocate 256 MiB, so only the next build would stop one that makes 190 MiB of garbage.
+  // A command may allocate 192 MiB, so only the next build would stop one that makes 140 MiB of garbage.
   const cluster = await startProcessCluster({ nodeFlags: ["--max-old-space-size=512"] });
   const small = new Driver({ config: { allocatedBytesPerCommand: 2 ** 20 } });
   let passesPerMib = 0;
@@ -169,7 +169,7 @@ it("an upgrade to a build with other counts, and its rollback, keep the states e
     !(await client.run(...garbageScript(mib * passesPerMib))).startsWith("-");
   const outcomes: boolean[] = [];
   const attempt = async (): Promise<readonly boolean[]> => {
-    outcomes.push(await succeeds(190), await succeeds(300));
+    outcomes.push(await succeeds(140), await succeeds(225));
     return outcomes.slice(-2);
   };
   const step = async (replica: number, entry: string | undefined, whileDown: readonly boolean[]): Promise<void> => {

@@ -6,8 +6,8 @@ import { createLedgerModule } from "../../src/module/index.ts";
 import { nativeRecover } from "../../src/recover.ts";
 import { ledgerOf, type Signed, Wallet } from "../wallet.ts";
 
-export function moduleFor(wallets: readonly Wallet[], settings: object = {}): Module {
-  return createLedgerModule(readSettings(ledgerOf(wallets, settings)), nativeRecover());
+export function moduleFor(wallets: readonly Wallet[], settings: object = {}, recover = nativeRecover()): Module {
+  return createLedgerModule(readSettings(ledgerOf(wallets, settings)), recover);
 }
 
 export class LedgerDriver extends Driver {

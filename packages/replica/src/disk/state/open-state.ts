@@ -3,9 +3,10 @@
 // LMDB has no checksums for its index pages, so each start checks the order and the number of the keys. It verifies the whole state
 // if the state is small or suspect, or if the machine has restarted. Otherwise reads and the scrubber verify the records.
 
+import { heapLimitBytes } from "../../heap-limit.ts";
+import { cacheBytesFor } from "@quorate/core";
 import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
-import { getHeapStatistics } from "node:v8";
 import type { Genesis } from "@quorate/core";
 import { firstEpoch, toHex } from "@quorate/core";
 import type { Module } from "@quorate/machine";
@@ -37,9 +38,6 @@ export interface OpenedState {
 
 /** Each start verifies a state up to this size. With small records that takes about a second. */
 const SMALL_STATE_BYTES = 16 * 1024 * 1024;
-/** Memory for keys in use. A process with a small heap needs the rest for its commits. */
-const CACHE_BYTES_MAX = 128 * 1024 * 1024;
-const CACHE_SHARE = 0.15;
 
 export interface StateOptions {
   readonly genesis: Genesis;
@@ -89,7 +87,7 @@ export async function openState(
     const isLogTrimmed = data.blockLog !== undefined && data.blockLog.find(0) === undefined;
     if (genesis.initialState !== undefined && isFounder && !isLogTrimmed && store.index === 0 && store.isEmpty)
       await fillState(store, digesters.digester, options);
-    const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
+    const cacheBytes = cacheBytesFor(heapLimitBytes());
     const config = configOf(genesis.limits);
     // Tests set this variable on all replicas of a cluster.
     const digestsCounts = process.env["TEST_DIGESTS_COUNTS"] === "1";

@@ -1,0 +1,59 @@
+// The store counts no ticks, so the search for unpaid work does not see its reads. A command pays for a large record once in a commit,
+// which is right only while the cache has the record. These tests let each command cycle over as many records as fit, and over more.
+import { expect, it } from "vitest";
+import { copiesOf, EXAMPLES, FAMILIES, userOf, type Words } from "./examples.ts";
+import { OffHeapStore } from "./off-heap-store.ts";
+import { World } from "./world.ts";
+import { inputsOf } from "./worst.ts";
+
+const VALUE_BYTES = 20_000;
+const FITTING = 8;
+const PASSES = 10;
+/** ARGV has the commands, each after the number of its words. */
+const CYCLE = `for _ = 1, ${PASSES} do
+  local at = 1
+  while ARGV[at] do redis.pcall(unpack(ARGV, at + 1, at + ARGV[at])) at = at + 1 + ARGV[at] end
+end`;
+/** The kernel reads such a user's record for each command, and no limit counts that. */
+const LONG_RULES = ["resetkeys", ...Array.from({ length: 50 }, (_, at) => `~${"y".repeat(100)}${at}`), "~*?"];
+
+function storesLargeRecord(lines: readonly Words[], user: string): boolean {
+  const world = new World();
+  world.all(user, lines.slice(0, -1));
+  return world.entries().some(([, record]) => record.length >= VALUE_BYTES);
+}
+
+/** The number of times that one commit reads the whole state from the store. */
+function passesOver(lines: readonly Words[], user: string, copies: number): number {
+  const store = new OffHeapStore();
+  const world = new World({ readBytesPerCommit: FITTING * (VALUE_BYTES + 64) }, store);
+  expect(world.all("root", [["USER.SET", user, ...LONG_RULES]])).toMatchObject([{ text: "OK" }]);
+  const commands = Array.from({ length: copies }, () => {
+    const copy = copiesOf(lines, 1, () => world.newName());
+    world.all(user, copy.slice(0, -1));
+    return copy.at(-1)!;
+  });
+  const stateBytes = world.entries().reduce((bytes, [, record]) => bytes + record.length, VALUE_BYTES);
+  const cycle = ["EVAL", CYCLE, "0", ...commands.flatMap((words) => [String(words.length), ...words])];
+  world.user = user;
+  store.readBytes = 0;
+  world.commit([...commands, cycle]);
+  return store.readBytes / stateBytes;
+}
+
+it.for(FAMILIES)("no read of %s makes a commit load its large records again and again", (family) => {
+  const problems: string[] = [];
+  const reads = EXAMPLES.filter(({ command }) => command.family === family && command.flags.includes("readonly"));
+  for (const example of new Map(reads.map((each) => [each.command, each])).values()) {
+    for (const { lines, name } of inputsOf(example, { valueBytesMax: VALUE_BYTES })) {
+      if (!name.includes(": long ") || lines.at(-1)!.some((word) => word.length >= VALUE_BYTES)) continue;
+      if (!storesLargeRecord(lines, userOf(example))) continue;
+      for (const copies of [FITTING, 2 * FITTING]) {
+        const passes = passesOver(lines, userOf(example), copies);
+        if (passes > 4) problems.push(`${name}, ${copies} copies: ${passes.toFixed(1)} passes`);
+      }
+      break;
+    }
+  }
+  expect(problems).toEqual([]);
+});
