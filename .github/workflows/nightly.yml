@@ -84,6 +84,11 @@ jobs:
       COMMAND: npm run test:long -- soak --mode ${{ matrix.mode }} --minutes 60 --seed ${{ needs.seed.outputs.day }}
     steps:
       - uses: actions/checkout@v7
+      # Every second replica runs on the oldest supported version, and must count the same.
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "20.19"
+      - run: echo "QUORATE_OTHER_NODE=$(which node)" >> "$GITHUB_ENV"
       - uses: actions/setup-node@v7
         with:
           node-version: "24"

@@ -185,6 +185,7 @@ if (args.includes("--write")) {
 }
 const unexplained = missing.filter((row) => row.includes(NO_REASON));
 for (const row of unexplained) console.error(`test:redis: a test fails without an entry in reasons.ts: ${row}`);
-for (const unit of withRaisedCosts) console.error(`test:redis: the counters have changed the cost of a command in ${unit}`);
+for (const unit of withRaisedCosts)
+  console.error(`test:redis: the counters have changed the cost of a command in ${unit}`);
 await endScope();
 process.exit(unexplained.length + withRaisedCosts.length === 0 ? 0 : 1);

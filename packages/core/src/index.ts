@@ -122,10 +122,10 @@ export { checkLevel, LEVEL_MAX, type Level, LevelError, type LevelSupport, suppo
 export {
   ALLOCATED_BYTES_MIN,
   allocationFor,
+  cacheBytesFor,
   checkLimits,
   DEFAULT_LIMITS,
   FRAME_BYTES_MAX,
-  cacheBytesFor,
   heapBytesFor,
   type Limits,
   VALUE_BYTES_MAX,

@@ -1,2 +1,13 @@
 export { type Filled, fill, reuse } from "./fill.ts";
-export { ALLOCATION_MAX, allocate, type Counter, isCounted, markBytes, releaseBytes, spend, Tally, type TallyHost, uncounted } from "./tally.ts";
+export {
+  ALLOCATION_MAX,
+  allocate,
+  type Counter,
+  isCounted,
+  markBytes,
+  releaseBytes,
+  spend,
+  Tally,
+  type TallyHost,
+  uncounted,
+} from "./tally.ts";

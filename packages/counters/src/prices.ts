@@ -596,7 +596,9 @@ function replaced(text: string, isAll: boolean, pattern: Any, by: Any): string {
       : 0;
     create(16 * count, STRING_BYTES * (1 + count) + textBytes(text.length + repeated + count * template.length));
   }
-  return isAll && typeof pattern === "string" ? text.replaceAll(pattern, replacement) : text.replace(pattern, replacement);
+  return isAll && typeof pattern === "string"
+    ? text.replaceAll(pattern, replacement)
+    : text.replace(pattern, replacement);
 }
 
 export function replace(value: Any, ...args: Any[]): Any {

@@ -92,7 +92,8 @@ function runCase(test: StateTest, expected: Expectation, usesCancun: boolean, re
     if (transaction.gas > Number.MAX_SAFE_INTEGER) return { kind: "skipped", why: "gas above 2^53" };
     const { sender } = test.transaction;
     const from = recovers || sender === undefined ? senderOf(transaction, recoverKey) : sender;
-    const [block, cost] = [blockOf(test), { steps: LEDGER_STEPS }];
+    // The ledger also charges for the size of the transaction.
+    const [block, cost] = [blockOf(test), { steps: LEDGER_STEPS + expected.txbytes.length / 2 / 128 }];
     const options = { usesCancun, onSteps: (steps: number) => void (cost.steps += steps) };
     const tally = new Tally({ exceeded: () => undefined, long() {} }, 2 ** 40, ALLOCATED_BYTES);
     const result = from === undefined ? undefined : execute(transaction, from, block, state, options);

@@ -34,17 +34,23 @@ it("a script has the same counts in its first run on an engine as in its second"
   }
 });
 
-it.for(["math.floor(i / 2)", "tonumber('12')", "i ^ 1.5", "string.byte(s)", "string.match(s, 'x')", "bit.band(i, 3)", "type(i)"])(
-  "a loop of %s counts no bytes for its garbage",
-  (expression) => {
-    const bytesOf = (passes: number): number =>
-      countsOf(new LuaEngine(), `local s, x = 'abc' for i = 1, ${passes} do x = ${expression} end`).bytes;
-    expect(bytesOf(9000)).toBe(bytesOf(1000));
-  },
-);
+it.for([
+  "math.floor(i / 2)",
+  "tonumber('12')",
+  "i ^ 1.5",
+  "string.byte(s)",
+  "string.match(s, 'x')",
+  "bit.band(i, 3)",
+  "type(i)",
+])("a loop of %s counts no bytes for its garbage", (expression) => {
+  const bytesOf = (passes: number): number =>
+    countsOf(new LuaEngine(), `local s, x = 'abc' for i = 1, ${passes} do x = ${expression} end`).bytes;
+  expect(bytesOf(9000)).toBe(bytesOf(1000));
+});
 
 it("a function of the string library counts what its callback keeps", () => {
-  const source = "local kept = {} for i = 1, 1000 do string.gsub('a', 'a', function() kept[i] = ('x'):rep(100) end) end";
+  const source =
+    "local kept = {} for i = 1, 1000 do string.gsub('a', 'a', function() kept[i] = ('x'):rep(100) end) end";
   expect(countsOf(new LuaEngine(), source).bytes).toBeGreaterThan(100_000);
 });
 

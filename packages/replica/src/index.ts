@@ -48,6 +48,7 @@ export { type KillableFiles, killableFiles } from "./disk/log/killable-files.ts"
 export { makeFolders, nodeFiles } from "./disk/log/node-files.ts";
 export { SUPERSEDED_FILE, successorOf } from "./disk/log/superseded.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
+export { heapLimitBytes } from "./heap-limit.ts";
 export type { NextKey } from "./members/key-ring.ts";
 export { nextKeyFile, nextKeyPath } from "./members/next-key-file.ts";
 export { joinWords, type NewKey, rotationWords } from "./members/signed-words.ts";
@@ -61,4 +62,3 @@ export { createLogger, type RootLogger } from "./telemetry/logger.ts";
 export { type StartStep, StartSteps } from "./telemetry/start-steps.ts";
 export { BreakableTransport, type LinkFaults, NO_LINK_FAULTS } from "./transport/breakable-transport.ts";
 export type { Transport } from "./transport/transport.ts";
-export { heapLimitBytes } from "./heap-limit.ts";

@@ -4,7 +4,6 @@
 // instance recovers from the other members, and servers see a recovering replica. Any other error stops the replica
 // within `FAILURE_CLOSE_MS`, so that a service manager can start it again.
 
-import { heapLimitBytes } from "./heap-limit.ts";
 import type { KeyObject } from "node:crypto";
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
 import {
@@ -68,6 +67,7 @@ import { publicKeyOf } from "./crypto/keys.ts";
 import type { Durability } from "./disk/log/data-directory.ts";
 import type { Files } from "./disk/log/files.ts";
 import { clusterOf } from "./disk/state/open-state.ts";
+import { heapLimitBytes } from "./heap-limit.ts";
 import { isLarge, submitInParts } from "./large-commands.ts";
 import { admit, type Description } from "./members/admit.ts";
 import { FirstLinks } from "./members/first-links.ts";
@@ -168,10 +168,7 @@ const OPEN_BACKUPS_MAX = 8;
 
 /** With a heap that is too small, one legal command would end the process. */
 function checkHeap(limits: Limits): void {
-  const [needed, heap] = [
-    Math.ceil(heapBytesFor(limits) / 2 ** 20),
-    Math.floor(heapLimitBytes() / 2 ** 20),
-  ];
+  const [needed, heap] = [Math.ceil(heapBytesFor(limits) / 2 ** 20), Math.floor(heapLimitBytes() / 2 ** 20)];
   if (heap >= needed) return;
   throw new ConfigurationError(
     `the limits of the cluster need a heap of ${needed} MiB, but this process has ${heap} MiB`,

@@ -63,9 +63,9 @@ export interface ProcessClusterOptions {
   readonly firstRedisPort?: number;
   /** Flags of `quorate start`, for every replica. */
   readonly flags?: readonly string[];
-  /** Flags of Node.js, for every replica. */
-  /** The digests of the replicas also cover their counts of ticks and allocations. */
+  /** The digests also cover the counts of ticks and allocations. Every second replica then runs on `QUORATE_OTHER_NODE`, if that is set. */
   readonly digestsCounts?: boolean;
+  /** Flags of Node.js, for every replica. */
   readonly nodeFlags?: readonly string[];
   /** How long a replica may take to start. Default: a minute. */
   readonly readyMs?: number;
@@ -203,7 +203,10 @@ export class ProcessCluster {
       const text = await (await fetch(`${this.httpUrl(index)}/metrics`)).text();
       const samples = [...text.matchAll(/^quorate_(?:raised_costs|runaway_commands)_total\S* (\d+)$/gm)];
       if (samples.length === 0) throw new Error(`r${index + 1} has no metrics of the counters`);
-      most = Math.max(most, samples.reduce((sum, [, count]) => sum + Number(count), 0));
+      most = Math.max(
+        most,
+        samples.reduce((sum, [, count]) => sum + Number(count), 0),
+      );
     }
     return most;
   }
@@ -233,7 +236,8 @@ export class ProcessCluster {
   async start(index: number, more: readonly string[] = [], entry?: string): Promise<void> {
     const { digestsCounts, etcd, flags, readyMs } = this.#parts;
     const servers = SERVERS.filter((name) => etcd || name !== "etcd");
-    const command = entry === undefined ? this.#parts.command : this.#parts.command.with(-1, entry);
+    const otherNode = digestsCounts && index % 2 === 1 ? process.env["QUORATE_OTHER_NODE"] : undefined;
+    const command = this.#parts.command.with(0, otherNode ?? process.execPath).with(-1, entry ?? this.#parts.command.at(-1)!);
     const path = join(this.directoryOf(index), "log.jsonl");
     const log = openSync(path, "a");
     const child = spawnGuarded(

@@ -205,7 +205,11 @@ describe("the counts", () => {
     steady.machine.observer.costRaised = () => raised.push(steady.machine.lastWork.kind);
     const start = (): World => new World({}, store, false, PORTABLE_MODULES);
     let restarted = start();
-    const stepLimits = scaled({ small: [8], all: [2, 4, 8, 16, 32, 64, 128], long: [1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64, 96, 128] });
+    const stepLimits = scaled({
+      small: [8],
+      all: [2, 4, 8, 16, 32, 64, 128],
+      long: [1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64, 96, 128],
+    });
     const size = scaled({ small: 0, all: 200, long: 200 });
     const send: Example = {
       command: COMMANDS.get("eth.send")!,

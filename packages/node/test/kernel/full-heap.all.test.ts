@@ -56,7 +56,10 @@ it("the full caches, the largest commit and a query during it fit into the small
   const before = liveBytes();
 
   const small = "for i = 1, 2000 do redis.call('SET', ARGV[1] .. i, ('x'):rep(ARGV[2])) end";
-  for (const [count, bytes] of [[4, "4000"], [16, "1000"]] as const)
+  for (const [count, bytes] of [
+    [4, "4000"],
+    [16, "1000"],
+  ] as const)
     for (let at = 0; at < count; at++) must(script(small, `small${bytes}:${at}:`, bytes));
   for (let at = 0; at < 9; at++) must(write(`large${at}:`, 10));
   for (let at = 0; at < 10; at++) must(script(`if ${at} < 0 then ${"a=b+b+b+b ".repeat(5000)} end`));

@@ -3,12 +3,10 @@
 // LMDB has no checksums for its index pages, so each start checks the order and the number of the keys. It verifies the whole state
 // if the state is small or suspect, or if the machine has restarted. Otherwise reads and the scrubber verify the records.
 
-import { heapLimitBytes } from "../../heap-limit.ts";
-import { cacheBytesFor } from "@quorate/core";
 import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import type { Genesis } from "@quorate/core";
-import { firstEpoch, toHex } from "@quorate/core";
+import { cacheBytesFor, firstEpoch, toHex } from "@quorate/core";
 import type { Module } from "@quorate/machine";
 import {
   type Cluster,
@@ -25,6 +23,7 @@ import { backupPieces, checkBackup } from "../../backup/backup-file.ts";
 import { CorruptState, deviceError, StorageError, stateError } from "../../base/storage-error.ts";
 import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
 import { createNodeCrypto, keyStream, verifySignature } from "../../crypto/node-crypto.ts";
+import { heapLimitBytes } from "../../heap-limit.ts";
 import type { DataDirectory } from "../log/data-directory.ts";
 import { makeFolders } from "../log/node-files.ts";
 import { encryptState } from "./encrypt-state.ts";
