@@ -3,6 +3,7 @@ import type { CommandRequest, CommandsRequest, Operation } from "@quorate/client
 import type { Reply } from "@quorate/machine";
 import { splitError, type Words } from "@quorate/server";
 import type { Exchange } from "./exchange.ts";
+import type { Later } from "./json-bytes.ts";
 import { itemsOf, readable, toJsonReply } from "./json-reply.ts";
 import { badRequest, problem, problemOf } from "./problem.ts";
 import {
@@ -43,7 +44,12 @@ export async function postCommands(exchange: Exchange): Promise<void> {
       `the request has ${body.commands.length} commands; send at most ${commandsMax} in one request`,
     );
   const commands = body.commands.map((request, at) => prepareCommand(request, now, `commands.${at}.`));
-  exchange.sendJson(200, { answers: (await runCommands(exchange, commands)).map(toAnswer) });
+  const answers = (await runCommands(exchange, commands)).map(
+    (finished): Later =>
+      () =>
+        toAnswer(finished),
+  );
+  exchange.sendJson(200, { answers });
 }
 
 /** Conditions and two lists of commands, translated to the command TXN. */

@@ -19,6 +19,7 @@ import {
   type SignIn,
 } from "@quorate/server";
 import type { z } from "zod";
+import { jsonBytes } from "./json-bytes.ts";
 import { percentDecoded } from "./json-reply.ts";
 import type { HttpLimits } from "./limits.ts";
 import type { MemberFigures } from "./member-figures.ts";
@@ -242,8 +243,16 @@ export class Exchange implements MemoryUser {
     response.end(bodiless ? undefined : bytes);
   }
 
+  /** `body` is as for `jsonBytes`. */
   sendJson(status: number, body: object, headers: Headers = {}): void {
-    this.send(status, "application/json", JSON.stringify(body), headers);
+    this.#sendValue(status, "application/json", body, headers);
+  }
+
+  #sendValue(status: number, contentType: string, body: object, headers: Headers): void {
+    if (this.response.destroyed) return;
+    const bytes = jsonBytes(body, this.server.limits.heldBytesMax);
+    if (bytes === undefined) this.disconnect();
+    else this.send(status, contentType, bytes, headers);
   }
 
   sendText(status: number, text: string, headers: Headers = {}): void {
@@ -251,7 +260,7 @@ export class Exchange implements MemoryUser {
   }
 
   sendProblem({ problem, headers }: HttpProblem): void {
-    this.send(problem.status, "application/problem+json", JSON.stringify(problem), headers);
+    this.#sendValue(problem.status, "application/problem+json", problem, headers);
   }
 
   /** Sends the headers of a response whose body follows piece by piece. */

@@ -4,9 +4,6 @@ import { isUtf8 } from "node:buffer";
 import type { JsonReply, JsonWord } from "@quorate/client/api";
 import { type ByteString, byteString, type Reply } from "@quorate/machine";
 
-/** Memory of a reply besides its bytes. */
-const ITEM_BYTES = 16;
-
 /** A refused command inside a transaction becomes `{ error }`. */
 export function toJsonReply(reply: Reply): JsonReply {
   switch (reply.kind) {
@@ -45,29 +42,6 @@ export function toJsonReply(reply: Reply): JsonReply {
 }
 
 export const itemsOf = (reply: Reply | undefined): readonly Reply[] => (reply?.kind === "array" ? reply.items : []);
-
-/** About how much memory a reply takes. */
-export function replyBytes(reply: Reply): number {
-  switch (reply.kind) {
-    case "simple":
-    case "error":
-    case "verbatim":
-      return ITEM_BYTES + reply.text.length;
-    case "dual":
-      return replyBytes(reply.resp2) + replyBytes(reply.resp3);
-    case "bulk":
-      return ITEM_BYTES + reply.value.length;
-    case "array":
-    case "set":
-      return reply.items.reduce((sum, item) => sum + replyBytes(item), ITEM_BYTES);
-    case "map":
-    case "pairs":
-    case "named":
-      return reply.entries.reduce((sum, [key, value]) => sum + replyBytes(key) + replyBytes(value), ITEM_BYTES);
-    default:
-      return ITEM_BYTES;
-  }
-}
 
 /** Text if the bytes are UTF-8, otherwise base64. */
 export function toJsonBytes(value: ByteString): string | { readonly base64: string } {

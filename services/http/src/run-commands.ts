@@ -3,10 +3,10 @@
 // Each request has a connection of its own, so its commands run in order and may include MULTI and EXEC.
 import type { Answer, CommandRequest, JsonWord } from "@quorate/client/api";
 import { SIGNATURE_BYTES } from "@quorate/core";
-import { byteString, bytesOf, type Reply, utf8 } from "@quorate/machine";
+import { byteString, bytesOf, type Reply, replyBytes, utf8 } from "@quorate/machine";
 import { auditTo, Connection, type Ending, failureOf, type RunOptions, type Words } from "@quorate/server";
 import { ClientGone, type Exchange } from "./exchange.ts";
-import { readable, replyBytes, toBytes, toJsonReply } from "./json-reply.ts";
+import { readable, toBytes, toJsonReply } from "./json-reply.ts";
 import { badRequest, type HttpProblem, problem, problemOf } from "./problem.ts";
 
 /** A valid command that has not run yet. */
@@ -56,7 +56,7 @@ export async function runCommands(
       const numbered = options.session !== undefined;
       const onReply = (reply: Reply, ending: Ending, index: number): void => {
         finished.push({ reply, ending, index, numbered });
-        replyBytesTotal += replyBytes(reply);
+        replyBytesTotal += replyBytes(reply, limits.responseBytesMax);
         exchange.reserveMemory(replyBytesTotal);
         if (replyBytesTotal > limits.responseBytesMax) reject(repliesTooLarge(exchange, commands));
         else if (finished.length < commands.length) return;

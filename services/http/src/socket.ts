@@ -10,7 +10,7 @@ import { auditTo, Connection, type LocalOptions } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
 import { parseJson, type ServerContext } from "./exchange.ts";
 import { keepSignedIn } from "./guard.ts";
-import { replyBytes } from "./json-reply.ts";
+import { jsonBytes } from "./json-bytes.ts";
 import { badRequest, HttpProblem, WRONG_SECRET } from "./problem.ts";
 import { type FinishedCommand, prepareCommand, toAnswer } from "./run-commands.ts";
 import { socketRequest } from "./schemas.ts";
@@ -283,25 +283,19 @@ export class ClientSocket implements MemoryUser {
   }
 
   #answer(id: number, finished: FinishedCommand): void {
-    // As JSON the reply is even larger.
-    if (this.#socket.bufferedAmount + replyBytes(finished.reply) > this.#server.limits.responseBytesMax)
-      this.#disconnect("unread-answers");
-    else {
-      try {
-        this.#send({ id, kind: "answer", ...toAnswer(finished) });
-      } catch (error) {
-        // A reply of binary data can exceed the longest possible string in JSON.
-        this.#fail(error);
-      }
-    }
+    this.#send({ id, kind: "answer", ...toAnswer(finished) });
     if (this.#isEnding && this.#connection.pendingCount === 0) this.end();
   }
 
   #send(response: SocketResponse): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return;
-    this.#socket.send(JSON.stringify(response), () => this.#updatePressure());
-    if (this.#socket.bufferedAmount > this.#server.limits.responseBytesMax) this.#disconnect("unread-answers");
-    else this.#updatePressure();
+    const bytes = jsonBytes(response, this.#server.limits.responseBytesMax - this.#socket.bufferedAmount);
+    if (bytes === undefined) {
+      this.#disconnect("unread-answers");
+      return;
+    }
+    this.#socket.send(bytes, { binary: false }, () => this.#updatePressure());
+    this.#updatePressure();
   }
 
   /** Continues or pauses reading and watches, depending on the send buffer, and accounts for the memory in use. */

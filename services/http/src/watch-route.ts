@@ -2,6 +2,7 @@
 import type { ChangeStreamEnd, ChangeStreamEvent } from "@quorate/client/api";
 import { byteString } from "@quorate/machine";
 import type { Exchange } from "./exchange.ts";
+import { jsonBytes } from "./json-bytes.ts";
 import { badRequest, type HttpProblem, problem } from "./problem.ts";
 import type { WatchSink } from "./watches.ts";
 
@@ -47,7 +48,12 @@ class EventStream implements WatchSink {
   }
 
   send(event: ChangeStreamEvent): boolean {
-    return this.#write(`id: ${event.next}\ndata: ${JSON.stringify(event)}\n\n`);
+    const data = jsonBytes(event, this.#exchange.server.limits.heldBytesMax);
+    if (data === undefined) {
+      this.#exchange.disconnect();
+      return false;
+    }
+    return this.#write(Buffer.concat([Buffer.from(`id: ${event.next}\ndata: `), data, Buffer.from("\n\n")]));
   }
 
   heartbeat(): void {
@@ -60,7 +66,7 @@ class EventStream implements WatchSink {
     setTimeout(() => response.destroy(), END_TIMEOUT_MS).unref();
   }
 
-  #write(text: string): boolean {
+  #write(text: string | Buffer): boolean {
     // `drain` follows only if the write has filled Node's own buffer, which is smaller than `#bufferMax`.
     const { response } = this.#exchange;
     const hasRoom = response.write(text);

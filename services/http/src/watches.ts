@@ -17,6 +17,7 @@ import {
   type TableEntry,
 } from "@quorate/machine";
 import { ACCESS_REVOKED, type Access, type RunningReplica, type SignIn } from "@quorate/server";
+import { jsonBytes } from "./json-bytes.ts";
 import { toJsonBytes, toJsonReply } from "./json-reply.ts";
 import type { HttpLimits } from "./limits.ts";
 
@@ -308,7 +309,7 @@ export class Watches {
       if (found === "no-steps") return { changes, next: change.revision };
       if (found === undefined) continue;
       changes.push({ ...toJsonChange(change), ...found });
-      bytes += JSON.stringify(found.value).length;
+      bytes += jsonBytes(found.value, VALUE_BYTES_MAX)?.length ?? Infinity;
       if (bytes > VALUE_BYTES_MAX) return { changes, next: change.revision + 1 };
     }
     return { changes, next };

@@ -1,0 +1,59 @@
+// A server needs memory of its own to convert a reply. Each way to a client gets the replies that grow most by that.
+import { once } from "node:events";
+import { RespClient } from "@quorate/test-kit";
+import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { beforeAll, expect, it } from "vitest";
+import { WebSocket } from "ws";
+
+type Words = readonly string[];
+
+const TEST_MS = 120_000;
+const repeated = <Item>(count: number, item: Item): Item[] => new Array(count).fill(item);
+
+/** Each reply is near the limit for one command. */
+const READS: Readonly<Record<string, Words>> = {
+  "control characters and a wide character": ["MGET", "wide", ...repeated(3, "zeros")],
+  "many short binary values": ["SRANDMEMBER", "binary", "-500000"],
+};
+
+let cluster: ProcessCluster;
+let client: RespClient;
+
+beforeAll(async () => {
+  const nodeFlags = ["--max-old-space-size=512"];
+  cluster = await startProcessCluster({ replicas: 1, durability: "os", nodeFlags, readyMs: TEST_MS });
+  client = await RespClient.connect(cluster.redisPort(0));
+  await client.run("SETRANGE", "zeros", "8000000", "x");
+  await client.run("EVAL", "redis.call('SET', 'wide', '\\226\\130\\172') redis.call('SADD', 'binary', '\\255')", "0");
+}, TEST_MS);
+
+/** The replica may refuse the request, or close the connection. */
+async function post(path: string, body: object): Promise<void> {
+  const request = { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
+  const response = await fetch(cluster.httpUrl(0) + path, request).catch(() => undefined);
+  expect([200, 413, undefined]).toContain(response?.status);
+  await response?.body?.cancel();
+}
+
+const WAYS: Readonly<Record<string, (words: Words) => Promise<void>>> = {
+  "one HTTP request": (words) => post("/v1/commands", { words }),
+  "an HTTP request with many commands": (words) => post("/v1/commands", { commands: repeated(14, { words }) }),
+  // biome-ignore lint/suspicious/noThenProperty: the field of the API
+  "an HTTP transaction": (words) => post("/v1/txn", { then: [words] }),
+  async "a WebSocket"(words) {
+    const socket = new WebSocket(`ws://127.0.0.1:${cluster.httpPort(0)}/v1/ws`, { maxPayload: 0 });
+    await once(socket, "open");
+    socket.send(JSON.stringify({ id: 1, kind: "command", words }));
+    await Promise.race([once(socket, "message"), once(socket, "close")]);
+    socket.terminate();
+  },
+};
+
+it.each(Object.keys(WAYS).flatMap((way) => Object.keys(READS).map((read) => [read, way] as const)))(
+  "a replica with a heap of 512 MB survives a reply with %s to %s",
+  async (read, way) => {
+    await WAYS[way]!(READS[read]!);
+    expect(await client.run("SET", "later", "1")).toBe("OK");
+  },
+  TEST_MS,
+);

@@ -1,0 +1,86 @@
+// Writes JSON to buffers, piece by piece.
+//
+// The text of a reply can be twelve times as large as the reply: a control character takes six characters, and one character above
+// U+00FF makes V8 use two bytes for each. `JSON.stringify` would build that text on the heap, where no limit of the server counts it.
+
+/** The characters that are on the heap at a time, before their escapes. */
+const PIECE_LENGTH = 64 * 1024;
+
+/** A part of a value that is built only when it is written, and is garbage afterwards. */
+export type Later = () => unknown;
+
+/**
+ * The UTF-8 bytes of a plain value as JSON, in which a function is a `Later`. Undefined if they would exceed `bytesMax`. As with
+ * `JSON.stringify`, fields that are undefined are left out.
+ */
+export function jsonBytes(value: unknown, bytesMax: number): Buffer | undefined {
+  const writer = new JsonWriter(bytesMax);
+  writer.write(value);
+  return writer.end();
+}
+
+class JsonWriter {
+  readonly #pieces: Buffer[] = [];
+  #text = "";
+  #bytesLeft: number;
+
+  constructor(bytesMax: number) {
+    this.#bytesLeft = bytesMax;
+  }
+
+  write(value: unknown): void {
+    if (this.#bytesLeft < 0) return;
+    if (typeof value === "function") this.write(value());
+    else if (typeof value === "string" && value.length > PIECE_LENGTH) this.#writeLong(value);
+    else if (Array.isArray(value)) this.#writeList(value);
+    else if (typeof value === "object" && value !== null) this.#writeFields(value);
+    else this.#add(JSON.stringify(value) ?? "null");
+  }
+
+  end(): Buffer | undefined {
+    this.#flush();
+    if (this.#bytesLeft < 0) return undefined;
+    return this.#pieces.length === 1 ? this.#pieces[0] : Buffer.concat(this.#pieces);
+  }
+
+  /** A surrogate pair that two pieces divide becomes two escapes, which a reader joins again. */
+  #writeLong(text: string): void {
+    this.#add('"');
+    for (let at = 0; at < text.length && this.#bytesLeft >= 0; at += PIECE_LENGTH)
+      this.#add(JSON.stringify(text.slice(at, at + PIECE_LENGTH)).slice(1, -1));
+    this.#add('"');
+  }
+
+  #writeList(items: readonly unknown[]): void {
+    this.#add("[");
+    for (let at = 0; at < items.length; at++) {
+      if (at > 0) this.#add(",");
+      this.write(items[at]);
+    }
+    this.#add("]");
+  }
+
+  #writeFields(fields: object): void {
+    let separator = "";
+    this.#add("{");
+    for (const [name, value] of Object.entries(fields)) {
+      if (value === undefined) continue;
+      this.#add(`${separator}${JSON.stringify(name)}:`);
+      this.write(value);
+      separator = ",";
+    }
+    this.#add("}");
+  }
+
+  #add(text: string): void {
+    this.#text += text;
+    if (this.#text.length >= PIECE_LENGTH) this.#flush();
+  }
+
+  #flush(): void {
+    const piece = Buffer.from(this.#text, "utf8");
+    this.#text = "";
+    this.#bytesLeft -= piece.length;
+    this.#pieces.push(piece);
+  }
+}
