@@ -21,6 +21,8 @@ import type { Databases } from "../keys/databases.ts";
 /** Scripts that are kept because EVAL ran them. */
 const RECENT_MAX = 500;
 const LIBRARIES_MAX = 1000;
+/** The caches find a script by its text, so each use compares the whole text several times. */
+const FOUND_BYTES_PER_STEP = 512;
 
 const SCRIPTS: RecordsName = { name: "scripts", isForTenants: true };
 const COUNTERS_KEY = "c";
@@ -68,9 +70,10 @@ export class Scripts {
     this.#observe = observe;
   }
 
-  /** Counts the work of compiling a script, whether or not this replica has compiled it. `idOf` gives a hash in hexadecimal. */
+  /** Counts the work to find a script and to compile it, even if this replica has compiled it. `idOf` gives a hash in hexadecimal. */
   use(source: ByteString, idOf: (source: ByteString) => ByteString): void {
     const { rateLimits, author, budget, isByzantine, isQuery } = this.#context;
+    budget.step(Math.floor(source.length / FOUND_BYTES_PER_STEP));
     budget.useScript(source);
     if (isByzantine && !isQuery) rateLimits.spendOnScript(author, idOf(source), scriptSize(source));
   }
