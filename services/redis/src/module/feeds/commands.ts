@@ -95,7 +95,7 @@ function existing(context: CommandContext, command: string, name: ByteString, ac
 /** The feed has the permissions of the user, never those of a panel. */
 function ownership(context: CommandContext, capture: Pick<DerivedIndex, "name" | "prefixes">, refuses: boolean) {
   const { access, author } = context;
-  if (!mayOwn(context, access.permissionsOf(access.owner), capture, refuses))
+  if (!mayOwn(context, access.permissionsOf(access.owner), capture, refuses, context.meter))
     throw (refuses ? errors.feedRefusalPermission : errors.feedPermission)(streamOf(capture));
   return { owner: access.owner, payer: author, stop: "" } as const;
 }

@@ -119,23 +119,28 @@ export function mayOwn(
   permissions: Pick<Permissions, "denialOf"> | undefined,
   capture: Pick<DerivedIndex, "name" | "prefixes">,
   refuses: boolean,
+  meter?: CommandContext["meter"],
 ): boolean {
   const keys: readonly KeyAccess[] = [refuses ? "prefix-both" : "prefix", "write"];
   const command = { ...context.find("feed.create")!, keys: { first: 1, last: 2, step: 1 }, rules: { keys } };
-  return permissions?.denialOf(command, [command.name, capture.prefixes[0]!, streamOf(capture)]) === undefined;
+  return permissions?.denialOf(command, [command.name, capture.prefixes[0]!, streamOf(capture)], meter) === undefined;
 }
 
-/** A changed user has another object for its permissions, and a changed feed has another capture. */
+/**
+ * A changed user has another object for its permissions. Each feed has its own list of prefixes, which outlives the changes of its
+ * state: a miss can take long, so no command of a client may cause one without paying for the same test.
+ */
 const ownerTestOf = cached((permissions: Pick<Permissions, "denialOf">) =>
-  cached((capture: DerivedIndex, context: CommandContext) =>
-    mayOwn(context, permissions, capture, unpack(capture.state!).refuses),
+  cached((_: DerivedIndex["prefixes"], [context, capture, refuses]: readonly [CommandContext, DerivedIndex, boolean]) =>
+    mayOwn(context, permissions, capture, refuses),
   ),
 );
 
 /** Uses no steps, so its cache has no effect on the state. */
 export function isPermitted(context: CommandContext, capture: DerivedIndex): boolean {
-  const permissions = context.access.permissionsOf(feedOf(capture).owner);
-  return permissions === undefined || ownerTestOf(permissions)(capture, context);
+  const { owner, refuses } = feedOf(capture);
+  const permissions = context.access.permissionsOf(owner);
+  return permissions === undefined || ownerTestOf(permissions)(capture.prefixes, [context, capture, refuses]);
 }
 
 export function packFeed(feed: Feed): ByteString {
