@@ -1,5 +1,5 @@
 export { type Owner, packOwner, unpackOwner } from "./access/owners.ts";
-export { type Denial, denialReply, Permissions } from "./access/permissions.ts";
+export { type Denial, denialReply, Permissions, UnpaidSteps } from "./access/permissions.ts";
 export { SYSTEM, userNameOf } from "./access/principals.ts";
 export { ruleCategories } from "./access/rule-facts.ts";
 export { ALL_CHANNELS_RULE, ALL_KEYS_RULE, ruleNamesIn, type Selector, selectorOf } from "./access/rules.ts";
@@ -147,7 +147,14 @@ export { commonLevel, type LevelRecord, supportOf } from "./cluster/levels.ts";
 export type { Cluster, Invitation, Learner, Roster } from "./cluster/members.ts";
 export { presentObservers } from "./cluster/members.ts";
 export { NO_MEMBER } from "./cluster/rate-limits.ts";
-export { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./features/audit/attempts.ts";
+export {
+  type Attempt,
+  attemptIn,
+  attemptOf,
+  coversRefused,
+  REFUSAL_WINDOW_MS,
+  REFUSALS_MAX,
+} from "./features/audit/attempts.ts";
 export { REPORT_REFUSAL } from "./features/audit/audited-commands.ts";
 export { compileRules, type KeyTest } from "./features/audit/rules.ts";
 export { isLease } from "./features/locks/leases.ts";

@@ -4,6 +4,7 @@ import { uncounted } from "@quorate/counters";
 import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import { type Arguments, type KeyAccess, type KnownCommand, type KnownCommands, keysOf } from "../base/command.ts";
+import { DEFAULT_CONFIG } from "../base/config.ts";
 import { errors } from "../base/errors.ts";
 import { endsWithStar, globOf } from "../base/glob.ts";
 import type { ErrorReply } from "../base/reply.ts";
@@ -23,8 +24,20 @@ export function denialReply({ object, reason }: Denial): ErrorReply {
   return (reason === "key" ? accessErrors.noKeyPermission : accessErrors.noChannelPermission).reply();
 }
 
-/** Counts the work of long comparisons. */
-type Steps = { step(count: number): void };
+/** Counts the work of long comparisons. If `step` returns and `stepsLeft` is negative, the name matches no pattern. */
+type Steps = { step(count: number): void; readonly stepsLeft?: number };
+
+/**
+ * The steps for one check outside of the machine, where no budget ends it. The machine counts the same steps, so at its default limit it
+ * refuses such a command too.
+ */
+export class UnpaidSteps implements Steps {
+  stepsLeft: number = DEFAULT_CONFIG.stepsPerCommand;
+
+  step(count: number): void {
+    this.stepsLeft -= count;
+  }
+}
 
 const COMPARISONS_PER_STEP = 64;
 const NO_WORDS: Arguments = [];
@@ -42,7 +55,7 @@ export class Permissions {
   }
 
   /** Without `words`, only the command counts. Of several denials, the one that came furthest is returned. */
-  denialOf(command: KnownCommand, words: Arguments = NO_WORDS, steps?: Steps): Denial | undefined {
+  denialOf(command: KnownCommand, words: Arguments = NO_WORDS, steps: Steps = new UnpaidSteps()): Denial | undefined {
     const { enabled, tenant } = this.user;
     let furthest: Progress | undefined;
     if (enabled && (tenant === 0 || command.isForTenants)) {
@@ -68,12 +81,12 @@ export class Permissions {
   }
 
   /** Whether a selector has this permission for the key. */
-  mayAccess(key: ByteString, access: KeyAccess, steps?: Steps): boolean {
+  mayAccess(key: ByteString, access: KeyAccess, steps: Steps = new UnpaidSteps()): boolean {
     return this.#selectors.some((selector) => selector.permitsKey(key, access, steps));
   }
 
   /** Whether one selector permits the command, and has this permission for the key. */
-  permitsKey(command: KnownCommand, key: ByteString, access: KeyAccess, steps?: Steps): boolean {
+  permitsKey(command: KnownCommand, key: ByteString, access: KeyAccess, steps: Steps = new UnpaidSteps()): boolean {
     return this.#selectors.some(
       (each) => each.permitsCommand(command, NO_WORDS) && each.permitsKey(key, access, steps),
     );
@@ -120,12 +133,14 @@ function matcherOf(pattern: ByteString): Matcher {
   return { matches: globOf(pattern), globBytes: pattern.length };
 }
 
-/** Counts the steps for comparing a name with all patterns. Few short patterns cost none. */
-function counterOf(matchers: readonly Matcher[]): (name: ByteString, steps: Steps | undefined) => void {
+/** Counts the steps for comparing a name with all patterns. Few short patterns cost none. Returns whether they suffice. */
+function counterOf(matchers: readonly Matcher[]): (name: ByteString, steps: Steps) => boolean {
   const globBytes = matchers.reduce((sum, matcher) => sum + matcher.globBytes, 0);
   return (name, steps) => {
     const count = Math.floor((4 * matchers.length + globBytes * name.length) / COMPARISONS_PER_STEP);
-    if (count > 0) steps?.step(count);
+    if (count === 0) return true;
+    steps.step(count);
+    return (steps.stepsLeft ?? 0) >= 0;
   };
 }
 
@@ -186,7 +201,7 @@ class CompiledSelector {
     return isPermitted;
   }
 
-  checkArguments(command: KnownCommand, words: Arguments, steps: Steps | undefined): Progress | undefined {
+  checkArguments(command: KnownCommand, words: Arguments, steps: Steps): Progress | undefined {
     const { rules } = command;
     if (rules?.channels !== undefined) return this.#checkChannels(rules.channels, words, steps);
     if (this.#hasAllKeys || words.length === 0) return undefined;
@@ -202,9 +217,9 @@ class CompiledSelector {
     return undefined;
   }
 
-  permitsKey(key: ByteString, access: KeyAccess, steps: Steps | undefined): boolean {
+  permitsKey(key: ByteString, access: KeyAccess, steps: Steps): boolean {
     const { countKey, keys } = this.#patterns;
-    countKey(key, steps);
+    if (!countKey(key, steps)) return false;
     for (const pattern of keys) if (grants(pattern, access) && pattern.matches(key)) return true;
     return false;
   }
@@ -214,14 +229,14 @@ class CompiledSelector {
   }
 
   /** As in Redis, a subscription to a pattern needs a rule with the same pattern. */
-  #checkChannels(kind: "first" | "all" | "patterns", words: Arguments, steps: Steps | undefined): Progress | undefined {
+  #checkChannels(kind: "first" | "all" | "patterns", words: Arguments, steps: Steps): Progress | undefined {
     const { channels } = this.#selector;
     if (channels.includes(ALL_CHANNELS_RULE)) return undefined;
     const names = words.slice(1, kind === "first" ? 2 : undefined);
     const at = names.findIndex((name) => {
       if (kind === "patterns") return !channels.includes(`&${name}`);
-      this.#patterns.countChannel(name, steps);
-      return !this.#patterns.channels.some(({ matches }) => matches(name));
+      const { channels: patterns, countChannel } = this.#patterns;
+      return !(countChannel(name, steps) && patterns.some(({ matches }) => matches(name)));
     });
     return at < 0 ? undefined : { reason: "channel", object: names[at]!, at };
   }

@@ -25,6 +25,7 @@ import {
   noPermission,
   type Permissions,
   type TableEntry,
+  UnpaidSteps,
 } from "@quorate/machine";
 import type { ReplicaApi, Words } from "../replica-api.ts";
 import { signInRefusal } from "./guarded.ts";
@@ -330,7 +331,8 @@ class ReplicatedAccess implements Access {
 
   #refusalWithin(permissions: Permissions, command: TableEntry, words: Words | undefined): string | undefined {
     const texts = words !== undefined && permissions.dependsOnArguments ? checkedWords(command, words) : undefined;
-    const own = refusalOf(permissions, command, texts);
+    const steps = new UnpaidSteps();
+    const own = refusalOf(permissions, command, texts, steps);
     if (own !== undefined || command.within === undefined) return own;
     if (words === undefined) return permissions.mayRunEverything ? undefined : noPermission(command.name);
     for (const inner of this.#commandsWithin(command, words)) {
@@ -338,7 +340,7 @@ class ReplicatedAccess implements Access {
       if (inner.isDelegated) continue;
       // The machine reports unknown commands.
       const checked = words.length > CHECKED_WORDS_MAX ? inner.words.slice(0, 2) : inner.words;
-      const refused = inner.command && refusalOf(permissions, inner.command, checked);
+      const refused = inner.command && refusalOf(permissions, inner.command, checked, steps);
       if (refused !== undefined) return refused;
     }
     return undefined;
@@ -398,8 +400,9 @@ function refusalOf(
   permissions: Permissions,
   command: TableEntry,
   words: readonly string[] | undefined,
+  steps: UnpaidSteps,
 ): string | undefined {
-  const denial = permissions.denialOf(command, words);
+  const denial = permissions.denialOf(command, words, steps);
   return denial && denialReply(denial).text;
 }
 

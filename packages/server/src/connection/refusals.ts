@@ -11,6 +11,7 @@ import {
   byteString,
   bytesOf,
   compileRules,
+  coversRefused,
   type KeyTest,
   REFUSAL_WINDOW_MS,
   REFUSALS_MAX,
@@ -41,7 +42,9 @@ export class Refusals {
     if (!this.#isDue(user, refusal)) return "refuse";
     const short = words.slice(0, WORDS_MAX).map((word) => byteString(word.subarray(0, WORD_BYTES_MAX)));
     let test: KeyTest | undefined;
-    const attempt = attemptIn(this.#replica.commands, short, (key) => (test ??= this.#keyTest())(database, key));
+    const attempt = attemptIn(this.#replica.commands, short, (key) =>
+      coversRefused((test ??= this.#keyTest()), database, key),
+    );
     if (attempt === undefined) return "refuse";
     if (options.clientSignature !== undefined && !speaksFor(this.#replica, user)) {
       this.#count(user);

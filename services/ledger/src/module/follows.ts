@@ -37,6 +37,8 @@ const LENGTH_DEFAULT = 100_000;
 const BLOCK_BYTES_MAX = 8 * 1024 * 1024;
 const USER_BLOCK_BYTES_MAX = BLOCK_BYTES_MAX / 2;
 const ENTRY_BYTES = 512;
+/** To compare the streams of one user with its key patterns, in one block. No limit of a unit counts these steps. */
+const USER_BLOCK_STEPS_MAX = 20_000;
 
 interface Follow {
   /** Empty: all events. */
@@ -123,10 +125,21 @@ function keepLimit(ledger: Ledger, records: ReturnType<typeof readAll>, limit: n
 
 const appendTo = (stream: ByteString): Arguments => ["XADD", stream, "*", "field", "value"];
 
-/** The hook has all permissions. So it checks those of the owner, by the rules for timers. */
-function isPermitted(context: CommandContext, { owner, stream }: Follow, unpaid: UnpaidWork): boolean {
-  const permissions = context.access.permissionsOf(owner);
-  return permissions?.denialOf(context.find("xadd")!, appendTo(stream), unpaid) === undefined;
+/** The hook has all permissions. So it checks those of the owner, by the rules for timers. The function is for one block. */
+function permissionTest(context: CommandContext, unpaid: UnpaidWork): (follow: Follow) => boolean {
+  const usedByUser = new Map<string, number>();
+  return ({ owner, stream }) => {
+    const steps = {
+      stepsLeft: USER_BLOCK_STEPS_MAX - (usedByUser.get(owner.name) ?? 0),
+      step(count: number): void {
+        steps.stepsLeft -= count;
+        if (steps.stepsLeft >= 0) unpaid.step(count);
+      },
+    };
+    const denial = context.access.permissionsOf(owner)?.denialOf(context.find("xadd")!, appendTo(stream), steps);
+    usedByUser.set(owner.name, USER_BLOCK_STEPS_MAX - steps.stepsLeft);
+    return denial === undefined;
+  };
 }
 
 export function unfollow(ledger: Ledger, args: Arguments): Reply {
@@ -167,6 +180,7 @@ export function copyEvents(
 ): void {
   const byAddress = new ByteMap<Follow[]>();
   const permitted = new Map<Follow, boolean>();
+  const isPermitted = permissionTest(ledger.context, unpaid);
   const takesBytes = blockBytes();
   for (const { hash, firstLog, logs } of transactions)
     for (const [at, log] of logs.entries()) {
@@ -177,7 +191,7 @@ export function copyEvents(
       for (const each of follows) {
         if (each.topic !== "" && each.topic !== log.topics[0]) continue;
         each.sequence++;
-        if (!permitted.has(each)) permitted.set(each, isPermitted(ledger.context, each, unpaid));
+        if (!permitted.has(each)) permitted.set(each, isPermitted(each));
         if (!permitted.get(each)) continue;
         const isPaid = copies++ === 0;
         if (!(isPaid || unpaid.hasSteps) || !takesBytes(each.owner, ENTRY_BYTES + 2 * log.data.length)) continue;

@@ -32,6 +32,22 @@ it.each([
   expect(emit(ledger, "ann:events")).toBe(`(integer) ${length}`);
 });
 
+it("a block loses the entries of a user whose key patterns need too many steps, and keeps those of others", () => {
+  const ledger = new LedgerDriver();
+  for (const line of [...USERS, `USER.RULES slow on +@all ~s* ~*${"b".repeat(1000)}`]) ledger.cli(line);
+  const [first, second] = [`${"s".repeat(1000)}1`, `${"s".repeat(1000)}2`];
+  for (const [user, stream] of [
+    ["slow", first],
+    ["slow", second],
+    ["ann", "ann:events"],
+  ] as const) {
+    ledger.user = user;
+    expect(ledger.cli(`ETH.FOLLOW ${LOGGER} * ${stream}`)).toBe("OK");
+  }
+  expect(emit(ledger, "ann:events")).toBe("(integer) 1");
+  expect([first, second].map((stream) => ledger.cli(`XLEN ${stream}`))).toEqual(["(integer) 1", "(integer) 0"]);
+});
+
 it("a follow without a user writes nothing in a guarded cluster", () => {
   const cluster = clusterOf(4, 1);
   const open = new LedgerDriver({}, { cluster });

@@ -3,6 +3,7 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { type Arguments, keysOf, NESTING_MAX } from "../../base/command.ts";
 import type { BuiltInCommand, CommandTable } from "../../run/kernel-context.ts";
 import { isAdministration } from "./audited-commands.ts";
+import { type KeyTest, RULES_MAX } from "./rules.ts";
 
 /** Of one user at one member, in a minute. */
 export const REFUSALS_MAX = 20;
@@ -12,6 +13,25 @@ export const REFUSAL_WINDOW_MS = 60_000;
 const KEY_BYTES_MAX = 2048;
 /** No budget counts the search in a refused command, so it ends after so many commands and keys. */
 const SEARCHED_MAX = 64;
+
+/** For each byte of a key, as many steps as a command may always use for its own words. */
+const STEPS_PER_KEY_BYTE = 2;
+
+class SearchEnded extends Error {}
+
+/** No budget counts the test of a refused command's key. If the rules need more work than its size allows, the key counts as covered. */
+export function coversRefused(test: KeyTest, database: number, key: ByteString): boolean {
+  let left = RULES_MAX + STEPS_PER_KEY_BYTE * key.length;
+  const step = (count = 1): void => {
+    if ((left -= count) < 0) throw new SearchEnded();
+  };
+  try {
+    return test(database, key, { step });
+  } catch (error) {
+    if (error instanceof SearchEnded) return true;
+    throw error;
+  }
+}
 
 /** A refused command, and the name or the key that it concerns. */
 export type Attempt = readonly [command: string, subject: ByteString | undefined];

@@ -16,7 +16,7 @@ import type { ErrorReply } from "../../base/reply.ts";
 import { presentObservers, type Roster } from "../../cluster/members.ts";
 import type { KernelContext, TableEntry, Watcher } from "../../run/kernel-context.ts";
 import type { Via } from "../../run/task.ts";
-import { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./attempts.ts";
+import { type Attempt, attemptIn, attemptOf, coversRefused, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./attempts.ts";
 import { isAdministration, isOfReplicas, isRecorded, shownArguments } from "./audited-commands.ts";
 import { type AuditRule, compileRules, type KeyTest, packRules, RULES_KEY, unpackRules } from "./rules.ts";
 import { shownWord, shownWords } from "./shown-words.ts";
@@ -92,7 +92,7 @@ export class Audit implements Watcher {
     // The test counts no steps, because a command that has failed may have none left.
     const test = this.#test;
     const attempt = isDenied
-      ? attemptIn(this.#context.commands, words, test && ((key) => test(database, key)))
+      ? attemptIn(this.#context.commands, words, test && ((key) => coversRefused(test, database, key)))
       : attemptOf(command, words);
     // The arguments of an error can be secrets, and its words can differ between versions.
     const outcome = reply.id === undefined || reply.id === VERBATIM ? "ERR" : reply.id;
