@@ -1,6 +1,6 @@
 // Inputs in which two large parts can multiply. If no limit counts the product, the command stops each replica for minutes, or ends it.
-import { keysOf } from "@quorate/machine";
-import { EXAMPLES, type Example, grown, userOf, type Words, withWord } from "./examples.ts";
+import { keysOf, sha1 } from "@quorate/machine";
+import { COMMANDS, EXAMPLES, type Example, grown, userOf, type Words, withWord } from "./examples.ts";
 import type { Input } from "./work.ts";
 
 const ELEMENTS = 1000;
@@ -121,6 +121,42 @@ const KNOWN: readonly (readonly [string, readonly Words[]])[] = [
   ],
 ];
 
+/** A script cannot run a script, so a transaction repeats the command. */
+function* longScripts(): Generator<Input> {
+  const comment = `--${"x".repeat(1_000_000)}\n`;
+  const source = `${comment}return 1`;
+  const library = `#!lua name=long\n${comment}
+    redis.register_function{function_name='f', callback=function() end, flags={'no-writes'}}`;
+  for (const { name, runsScript } of COMMANDS.values()) {
+    // The other commands bring their text with them.
+    if (runsScript !== true || !/^(EVALSHA|FCALL)/.test(name)) continue;
+    const [load, called] = name.startsWith("FCALL")
+      ? [["FUNCTION", "LOAD", library], "f"]
+      : [["SCRIPT", "LOAD", source], sha1(source)];
+    yield { user: "mallory", lines: [load, ["TXN.EXEC", "0", ...repeated(100, "3", name, called, "0")]] };
+  }
+}
+
+/** It matches no key of these letters, and a test finds that out at its last character, at each place of the key. */
+const slowPattern = (at: number): string => `*${"a".repeat(200)}${at}*`;
+const SLOW_KEY = "a".repeat(1000);
+
+/** Administrators choose the patterns, and clients the names that are compared with them. */
+function* slowPatterns(): Generator<Input> {
+  const patterns = Array.from({ length: 8 }, (_, at) => slowPattern(at));
+  const rules = (...keys: Words): Words => ["USER.RULES", "mallory", "resetkeys", ...keys.map((key) => `~${key}`)];
+  const feed = ["FEED.CREATE", "f", "PREFIX", SLOW_KEY];
+  const slowUser = [rules(...patterns, "a*", "quorate:*")];
+  const audited = [rules("own"), ...patterns.map((pattern) => ["AUDIT.RULE", "ADD", pattern])];
+  const inputs: readonly (readonly [readonly Words[], readonly Words[]])[] = [
+    [slowUser, [["GET", SLOW_KEY]]],
+    [slowUser, [feed]],
+    [slowUser, [feed, inLoop(["FEED.RESTART", "f"])]],
+    [audited, [["MSET", ...repeated(8, SLOW_KEY, "")]]],
+  ];
+  for (const [ofRoot, lines] of inputs) yield { user: "mallory", ofRoot, lines };
+}
+
 const ofExamples = (linesOf: (example: Example) => Iterable<readonly Words[]>) =>
   function* (): Generator<Input> {
     for (const example of EXAMPLES) for (const lines of linesOf(example)) yield { user: userOf(example), lines };
@@ -131,5 +167,7 @@ export const UNPAID_INPUTS: ReadonlyMap<string, () => Iterable<Input>> = new Map
   ["each example with a long value in a loop", ofExamples(longValueInLoop)],
   ["each example with a long value and many keys", ofExamples(longValueWithManyKeys)],
   ["each example with many elements in a loop", ofExamples(manyElementsInLoop)],
+  ["each command that runs a long stored script", longScripts],
+  ["long names for slow patterns of users and of the audit log", slowPatterns],
   ...KNOWN.map(([name, lines]) => [name, () => [{ user: "mallory", lines }]] as const),
 ]);

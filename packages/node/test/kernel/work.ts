@@ -1,5 +1,6 @@
 // Compares the work of a command with its price, by exact counts. It needs a bundle from scripts/campaigns/counted-kernel.ts.
 import { Tally } from "@quorate/counters";
+import { counters } from "@quorate/counters/prices";
 import { Budget } from "@quorate/machine/internals";
 import type { Words } from "./examples.ts";
 import { kernel, reset, SITES, ticksBySite } from "./probe.ts";
@@ -8,6 +9,8 @@ import { World } from "./world.ts";
 /** The last line is the command; the others build its state. */
 export interface Input {
   readonly user: string;
+  /** Commands that an administrator runs first. */
+  readonly ofRoot?: readonly Words[];
   readonly lines: readonly Words[];
 }
 
@@ -15,6 +18,7 @@ export interface Work {
   /** The declared steps, and what a script would pay to pass the words. */
   readonly price: number;
   readonly moduleTicks: number;
+  /** With the ticks of counted code that runs outside of each unit, where no counter stops it either. */
   readonly kernelTicks: number;
   /** The ticks of the misses of `cached`. */
   readonly fillTicks: number;
@@ -33,11 +37,18 @@ const PARSE_TICKS_PER_BYTE = 4;
 /** For the commit, and for the stages of a command. */
 const FREE_STEPS = 64;
 const BYTES_PER_STEP = 128;
+/** Each tally leaves the counter as it has found it. */
+const OUTSIDE_TICKS = 2 ** 30;
 
 const bytesIn = (words: Words): number => words.reduce((sum, word) => sum + word.length, 0);
 
 /** Runs an input. The command may use `stepsMax` steps, and each other line `setupStepsMax`. */
-export function workOf(world: World, { lines, user }: Input, stepsMax: number, setupStepsMax = 1_000_000): Work {
+export function workOf(
+  world: World,
+  { lines, ofRoot, user }: Input,
+  stepsMax: number,
+  setupStepsMax = 1_000_000,
+): Work {
   if (SITES.length === 0) throw new Error("the kernel is not counted; bundle this program with countedKernelOptions()");
   const words = lines.at(-1)!;
   const price = FREE_STEPS + 2 * words.length + bytesIn(words) / BYTES_PER_STEP;
@@ -47,6 +58,7 @@ export function workOf(world: World, { lines, user }: Input, stepsMax: number, s
   try {
     reset(2 ** 31);
     Object.assign(world.machine.config, { stepsPerCommand: setupStepsMax });
+    if (ofRoot !== undefined) world.all("root", ofRoot);
     world.all(user, lines.slice(0, -1));
     Object.assign(world.machine.config, { stepsPerCommand: stepsMax });
     Budget.prototype.step = function (count = 1) {
@@ -60,7 +72,9 @@ export function workOf(world: World, { lines, user }: Input, stepsMax: number, s
       work[isFill ? "fillTicks" : "moduleTicks"] += this.ticks;
     };
     reset(4 * KERNEL_TICKS_PER_STEP * (price + stepsMax));
+    counters.ticks = OUTSIDE_TICKS;
     world.all(user, [words]);
+    work.kernelTicks = OUTSIDE_TICKS - counters.ticks;
   } catch (error) {
     work.defect ??= String(error);
   } finally {
@@ -68,7 +82,7 @@ export function workOf(world: World, { lines, user }: Input, stepsMax: number, s
     Tally.prototype.end = end;
     kernel.ticksMax = Number.POSITIVE_INFINITY;
   }
-  return { ...work, kernelTicks: kernel.ticks };
+  return { ...work, kernelTicks: work.kernelTicks + kernel.ticks };
 }
 
 /** The work divided by what the price allows. */
