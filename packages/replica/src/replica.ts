@@ -54,6 +54,7 @@ import {
   type RunningReplica,
   SharedByConnections,
   SILENT,
+  type ReadOrigin,
   type SpacePressure,
   type Submission,
   type Words,
@@ -376,9 +377,9 @@ class OpenReplica implements OpenedReplica {
     else answer(this.#refusal);
   }
 
-  read(words: Words, answer: (outcome: Outcome) => void, user = ""): void {
+  read(words: Words, answer: (outcome: Outcome) => void, user = "", origin?: ReadOrigin): void {
     const consensus = this.#instance?.consensus;
-    if (consensus !== undefined && this.#state === "running") consensus.read(words, answer, user);
+    if (consensus !== undefined && this.#state === "running") consensus.read(words, answer, user, origin);
     else answer(this.#refusal);
   }
 

@@ -87,3 +87,4 @@ export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting 
 export { SiteGuard } from "./site-guard.ts";
 export { onInput } from "./socket-input.ts";
 export { isPassingRefusal, OPENING_MS, Opening, repeatRefused } from "./waiting.ts";
+export type { ReadOrigin } from "./replica-api.ts";

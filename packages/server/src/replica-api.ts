@@ -151,9 +151,9 @@ export interface ReplicaApi {
   submit(submission: Submission, answer: (outcome: Outcome) => void): void;
   /**
    * Runs a read-only command on a state that includes every write acknowledged before this call. Reads for
-   * a client need its `user`; without one, the command has all permissions.
+   * a client need its `user`; without one, the command has all permissions. Origins with slow reads take turns.
    */
-  read(words: Words, answer: (outcome: Outcome) => void, user?: string): void;
+  read(words: Words, answer: (outcome: Outcome) => void, user?: string, origin?: ReadOrigin): void;
   /** Runs a read-only command on the own state of the replica, which may be out of date. */
   readStale(words: Words, user?: string): Outcome;
 
@@ -226,4 +226,9 @@ export interface ReplicaApi {
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
   /** Refuses new commands, answers pending ones, and closes everything. May be called twice. */
   close(): Promise<void>;
+}
+
+/** The source of a series of reads, usually a connection. Once it is closed, its waiting reads are refused. */
+export interface ReadOrigin {
+  readonly isClosed: boolean;
 }

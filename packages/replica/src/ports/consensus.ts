@@ -1,5 +1,6 @@
 // Drives the engine's supervisor for one replica: gives it the commands and reads of clients, and reports its status.
 
+import { type ReadOrigin } from "@quorate/server";
 import type { ExplainReport, GraphRound } from "@quorate/client/api";
 import {
   type BlockRef,
@@ -387,8 +388,8 @@ export class Consensus {
     else commands.end(writeCommand(commands.buffer, at, command), ticket);
   }
 
-  read(words: Words, answer: (outcome: Outcome) => void, user: string): void {
-    this.#reads.add(words, answer, user);
+  read(words: Words, answer: (outcome: Outcome) => void, user: string, origin?: ReadOrigin): void {
+    this.#reads.add(words, answer, user, origin);
   }
 
   readStale(words: Words, user: string): Outcome {

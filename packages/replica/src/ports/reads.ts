@@ -1,13 +1,20 @@
 // Linearizable reads of clients, until they are answered from the state.
+//
+// The engine releases reads in the order of their arrival. One connection can send a thousand slow reads at once, so after a slow read,
+// the later reads of its connection wait behind those of all others.
 
 import type { Millis } from "@quorate/core";
 import type { Read, Supervisor } from "@quorate/engine";
 import type { Machine } from "@quorate/machine";
-import type { Outcome, Words } from "@quorate/server";
+import type { Outcome, ReadOrigin, Words } from "@quorate/server";
 import type { Clock } from "../base/clock.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
 import type { CommandTicket } from "./machine.ts";
 import type { ReadReports } from "./read-reports.ts";
+
+/** After a read of this duration, its origin waits for its next turn. */
+const SLOW_READ_MS = 2;
+const TURN_MS = 10;
 
 export interface ReadsOptions {
   readonly machine: Machine;
@@ -25,6 +32,8 @@ export class Reads {
   readonly #options: ReadsOptions;
   /** Reads that found a deadline which the cluster's time has passed, and log time has not. */
   #overdue: ClientRead[] = [];
+  /** The origins that wait for their next turn, each with the reads that the engine has released meanwhile. */
+  readonly #waiting = new Map<ReadOrigin, ClientRead[]>();
   /** Reads without an answer. */
   size = 0;
   /** The time that the last query has run. */
@@ -37,11 +46,11 @@ export class Reads {
     this.#options = options;
   }
 
-  add(words: Words, answer: (outcome: Outcome) => void, user: string): void {
+  add(words: Words, answer: (outcome: Outcome) => void, user: string, origin?: ReadOrigin): void {
     const { clock, runtime } = this.#options;
     const now = clock.monotonic();
     if (this.size++ === 0) this.#movedAt = now;
-    runtime.read(new ClientRead(this, words, user, answer, now));
+    runtime.read(new ClientRead(this, words, user, answer, now, origin));
   }
 
   /** For how long reads have waited without any answer. */
@@ -58,18 +67,48 @@ export class Reads {
 
   run(read: ClientRead): void {
     const { failed, runtime } = this.#options;
+    const { origin } = read;
+    const waiting = origin === undefined || this.#waiting.size === 0 ? undefined : this.#waiting.get(origin);
+    if (waiting !== undefined) {
+      waiting.push(read);
+      return;
+    }
+    const isWanted = !this.#isStopped && origin?.isClosed !== true;
     let outcome: Outcome | Millis | undefined;
     try {
       read.wall = Math.min(read.wall, runtime.time);
-      if (!this.#isStopped) outcome = this.#query(read.words, read.user, read.wall);
+      if (isWanted) outcome = this.#query(read.words, read.user, read.wall);
     } catch (error) {
       failed(error);
     }
+    if (isWanted && this.lastMs >= SLOW_READ_MS && this.size > 1) this.#endTurn(origin);
     if (typeof outcome !== "number") this.finish(read, outcome);
     else {
       this.#overdue.push(read);
       runtime.advanceTime(outcome);
     }
+  }
+
+  /** The next turn begins like a new read, so the state is then between two commits again. */
+  #endTurn(origin: ReadOrigin | undefined): void {
+    if (origin === undefined || this.#waiting.has(origin)) return;
+    const { clock, runtime } = this.#options;
+    const reads: ClientRead[] = [];
+    this.#waiting.set(origin, reads);
+    runtime.read({
+      ready: () => {
+        this.#waiting.delete(origin);
+        const until = clock.monotonic() + TURN_MS;
+        for (const read of reads) {
+          if (clock.monotonic() >= until) this.#endTurn(origin);
+          this.run(read);
+        }
+      },
+      fail: () => {
+        this.#waiting.delete(origin);
+        for (const read of reads) this.finish(read);
+      },
+    });
   }
 
   finish({ answer, since }: ClientRead, outcome: Outcome = this.#options.refusal()): void {
@@ -114,15 +153,17 @@ class ClientRead implements Read {
   readonly user: string;
   readonly answer: (outcome: Outcome) => void;
   readonly since: Millis;
+  readonly origin: ReadOrigin | undefined;
   /** Time of the first attempt. Later attempts do not wait for later deadlines. */
   wall: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(reads: Reads, words: Words, user: string, answer: (outcome: Outcome) => void, since: Millis) {
+  constructor(reads: Reads, words: Words, user: string, answer: (outcome: Outcome) => void, since: Millis, origin: ReadOrigin | undefined) {
     this.#reads = reads;
     this.words = words;
     this.user = user;
     this.answer = answer;
     this.since = since;
+    this.origin = origin;
   }
 
   ready(): void {

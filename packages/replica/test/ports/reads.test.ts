@@ -1,6 +1,7 @@
-import { bytesOf } from "@quorate/machine";
+import type { Read } from "@quorate/engine";
+import { byteString, bytesOf, OK } from "@quorate/machine";
 import { Driver } from "@quorate/test-kit/driver";
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { Reads, type ReadsOptions } from "../../src/ports/reads.ts";
 
 it("a stale read is answered when the log has passed an expiry in a commit that is not applied yet", () => {
@@ -10,4 +11,54 @@ it("a stale read is answered when the log has passed an expiry in a commit that 
   const [clock, runtime] = [{ monotonic: () => 0 }, { logTime: 2000 }];
   const reads = new Reads({ machine: driver.machine, clock, reports, runtime } as unknown as ReadsOptions);
   expect(reads.stale(["GET", "a"].map(bytesOf), "")).toMatchObject({ reply: { value: "1" } });
+});
+
+describe("a connection with many slow reads", () => {
+  /** A read of a key that begins with `slow` takes a second. The engine releases one read at a time, in order. */
+  function start() {
+    const [queue, ran, answers]: [Read[], string[], string[]] = [[], [], []];
+    let now = 0;
+    const query = ([key]: readonly Uint8Array[]) => {
+      ran.push(byteString(key!));
+      if (ran.at(-1)!.startsWith("slow")) now += 1000;
+      return { reply: OK };
+    };
+    const reads = new Reads({
+      machine: { query },
+      runtime: { read: (read: Read) => queue.push(read), time: 0 },
+      clock: { monotonic: () => now },
+      observer: { read() {} },
+      reports: { check() {} },
+      refusal: () => ({ kind: "refused" }),
+    } as unknown as ReadsOptions);
+    const origin = { isClosed: false };
+    const add = (key: string, from = origin): void => reads.add([bytesOf(key)], ({ kind }) => answers.push(kind), "", from);
+    for (const key of ["slow1", "slow2", "fast3", "slow4"]) add(key);
+    add("other", { isClosed: false });
+    const release = (count: number): void => {
+      for (let at = 0; at < count; at++) queue.shift()?.ready();
+    };
+    return { answers, origin, queue, ran, reads, release };
+  }
+
+  it("lets another connection read after the first of them, and keeps their order", () => {
+    const { ran, reads, release } = start();
+    release(100);
+    expect([ran, reads.size]).toEqual([["slow1", "other", "slow2", "fast3", "slow4"], 0]);
+  });
+
+  it("runs no more of them after it has closed", () => {
+    const { origin, ran, reads, release } = start();
+    release(2);
+    origin.isClosed = true;
+    release(100);
+    expect([ran, reads.size]).toEqual([["slow1", "other"], 0]);
+  });
+
+  it("gets an answer to each of them if the engine fails its reads", () => {
+    const { answers, queue, release } = start();
+    release(3);
+    for (const read of queue) read.fail();
+    expect(answers).toEqual(["reply", "refused", "refused", "refused", "refused"]);
+  });
 });

@@ -161,7 +161,7 @@ export class Pipeline implements HandlerPipeline {
     else {
       entry.way = "barrier";
       this.#openReads++;
-      this.#replica.read(this.#located(entry.words), (outcome) => this.#receiveRead(entry, outcome), entry.user);
+      this.#replica.read(this.#located(entry.words), (outcome) => this.#receiveRead(entry, outcome), entry.user, this);
     }
   }
 
