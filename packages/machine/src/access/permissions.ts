@@ -6,10 +6,11 @@ import type { ByteString } from "../base/byte-string.ts";
 import { type Arguments, type KeyAccess, type KnownCommand, type KnownCommands, keysOf } from "../base/command.ts";
 import { DEFAULT_CONFIG } from "../base/config.ts";
 import { errors } from "../base/errors.ts";
-import { endsWithStar, globOf } from "../base/glob.ts";
+import { symbolsOf } from "../base/glob.ts";
 import type { ErrorReply } from "../base/reply.ts";
+import { GlobSet } from "./glob-set.ts";
 import { firstArgument, keyAccessOf, ruleCategories, subcommandOf } from "./rule-facts.ts";
-import { ALL_CHANNELS_RULE, ALL_KEYS_RULE, type KeyPattern, keyPatternOf, type Selector } from "./rules.ts";
+import { ALL_CHANNELS_RULE, ALL_KEYS_RULE, isGlob, type KeyPattern, keyPatternOf, type Selector } from "./rules.ts";
 import type { User } from "./user.ts";
 
 export interface Denial {
@@ -119,57 +120,64 @@ interface Progress extends Denial {
   readonly at: number;
 }
 
-interface Matcher {
-  readonly matches: (name: ByteString) => boolean;
-  /** The length of the pattern, if a comparison may take longer than to read the name; otherwise 0. */
-  readonly globBytes: number;
+interface Pattern extends KeyPattern {
+  /** It ends with a star, so it also matches each name that begins with a matching one. */
+  readonly isOpenEnded: boolean;
 }
 
-function matcherOf(pattern: ByteString): Matcher {
-  const special = pattern.search(/[*?[\\]/);
-  if (special < 0) return { matches: (name) => name === pattern, globBytes: 0 };
-  const prefix = pattern.slice(0, special);
-  if (pattern === `${prefix}*`) return { matches: (name) => name.startsWith(prefix), globBytes: 0 };
-  return { matches: globOf(pattern), globBytes: pattern.length };
+/** The patterns of a selector for keys, or those for channels. */
+class Patterns {
+  /** Whole names, and prefixes without their star. */
+  readonly #plain: readonly Pattern[];
+  readonly #globs: readonly Pattern[];
+  readonly #globBytes: number;
+  readonly #set: GlobSet | undefined;
+
+  constructor(patterns: readonly KeyPattern[]) {
+    const [plain, globs]: [Pattern[], Pattern[]] = [[], []];
+    for (const { pattern, reads, writes } of patterns) {
+      if (isGlob(pattern)) globs.push({ pattern, reads, writes, isOpenEnded: symbolsOf(pattern).at(-1) === "star" });
+      else if (pattern.endsWith("*")) plain.push({ pattern: pattern.slice(0, -1), reads, writes, isOpenEnded: true });
+      else plain.push({ pattern, reads, writes, isOpenEnded: false });
+    }
+    this.#plain = plain;
+    this.#globs = globs;
+    this.#globBytes = this.#globs.reduce((sum, { pattern }) => sum + pattern.length, 0);
+    this.#set = this.#globs.length === 0 ? undefined : new GlobSet(this.#globs.map(({ pattern }) => pattern));
+  }
+
+  /** Counts the steps for comparing the name with all patterns. Few short patterns cost none. */
+  permit(name: ByteString, access: KeyAccess, steps: Steps): boolean {
+    const globs = this.#globs;
+    const comparisons = 4 * (this.#plain.length + globs.length) + this.#globBytes * name.length;
+    if (comparisons >= COMPARISONS_PER_STEP) {
+      steps.step(Math.floor(comparisons / COMPARISONS_PER_STEP));
+      if ((steps.stepsLeft ?? 0) < 0) return false;
+    }
+    for (const each of this.#plain) if (grants(each, access) && matchesPlain(each, name)) return true;
+    return this.#set?.some(name, (index) => grants(globs[index]!, access)) === true;
+  }
+
+  permitAll(access: KeyAccess): boolean {
+    return this.#plain.some((each) => each.pattern === "" && each.isOpenEnded && grants(each, access));
+  }
 }
 
-/** Counts the steps for comparing a name with all patterns. Few short patterns cost none. Returns whether they suffice. */
-function counterOf(matchers: readonly Matcher[]): (name: ByteString, steps: Steps) => boolean {
-  const globBytes = matchers.reduce((sum, matcher) => sum + matcher.globBytes, 0);
-  return (name, steps) => {
-    const count = Math.floor((4 * matchers.length + globBytes * name.length) / COMPARISONS_PER_STEP);
-    if (count === 0) return true;
-    steps.step(count);
-    return (steps.stepsLeft ?? 0) >= 0;
-  };
-}
+const matchesPlain = ({ isOpenEnded, pattern }: Pattern, name: ByteString): boolean =>
+  isOpenEnded ? name.startsWith(pattern) : name === pattern;
 
-function grants({ isOpenEnded, reads, writes }: Patterns["keys"][number], access: KeyAccess): boolean {
+function grants({ isOpenEnded, reads, writes }: Pattern, access: KeyAccess): boolean {
   if (access === "prefix") return reads && isOpenEnded;
   if (access === "prefix-both") return reads && writes && isOpenEnded;
   return access === "any" || (access === "read" ? reads : access === "write" ? writes : reads && writes);
-}
-
-interface Patterns {
-  readonly keys: readonly (KeyPattern & Matcher & { readonly isOpenEnded: boolean })[];
-  readonly channels: readonly Matcher[];
-  readonly countKey: ReturnType<typeof counterOf>;
-  readonly countChannel: ReturnType<typeof counterOf>;
-}
-
-function patternsOf(selector: Selector): Patterns {
-  const keys = selector.keys
-    .map((rule) => keyPatternOf(rule)!)
-    .map((each) => ({ ...each, ...matcherOf(each.pattern), isOpenEnded: endsWithStar(each.pattern) }));
-  const channels = selector.channels.map((rule) => matcherOf(rule.slice(1)));
-  return { keys, channels, countKey: counterOf(keys), countChannel: counterOf(channels) };
 }
 
 class CompiledSelector {
   readonly dependsOnArguments: boolean;
   readonly permitsAdministration: boolean;
   readonly #selector: Selector;
-  #compiled: Patterns | undefined;
+  #compiledKeys: Patterns | undefined;
+  #compiledChannels: Patterns | undefined;
   readonly #hasAllKeys: boolean;
   /** The commands that a rule names with a first argument. */
   readonly #withArgument: ReadonlySet<string>;
@@ -186,9 +194,16 @@ class CompiledSelector {
   }
 
   /** Compiled at the first use, because each change of users looks at all of them. */
-  get #patterns(): Patterns {
-    this.#compiled ??= patternsOf(this.#selector);
-    return this.#compiled;
+  get #keys(): Patterns {
+    this.#compiledKeys ??= new Patterns(this.#selector.keys.map((rule) => keyPatternOf(rule)!));
+    return this.#compiledKeys;
+  }
+
+  get #channels(): Patterns {
+    this.#compiledChannels ??= new Patterns(
+      this.#selector.channels.map((rule) => ({ pattern: rule.slice(1), reads: true, writes: true })),
+    );
+    return this.#compiledChannels;
   }
 
   permitsCommand(command: KnownCommand, words: Arguments): boolean {
@@ -218,14 +233,11 @@ class CompiledSelector {
   }
 
   permitsKey(key: ByteString, access: KeyAccess, steps: Steps): boolean {
-    const { countKey, keys } = this.#patterns;
-    if (!countKey(key, steps)) return false;
-    for (const pattern of keys) if (grants(pattern, access) && pattern.matches(key)) return true;
-    return false;
+    return this.#keys.permit(key, access, steps);
   }
 
   permitsAllKeys(access: KeyAccess): boolean {
-    return this.#patterns.keys.some((each) => each.pattern === "*" && grants(each, access));
+    return this.#keys.permitAll(access);
   }
 
   /** As in Redis, a subscription to a pattern needs a rule with the same pattern. */
@@ -235,8 +247,7 @@ class CompiledSelector {
     const names = words.slice(1, kind === "first" ? 2 : undefined);
     const at = names.findIndex((name) => {
       if (kind === "patterns") return !channels.includes(`&${name}`);
-      const { channels: patterns, countChannel } = this.#patterns;
-      return !(countChannel(name, steps) && patterns.some(({ matches }) => matches(name)));
+      return !this.#channels.permit(name, "any", steps);
     });
     return at < 0 ? undefined : { reason: "channel", object: names[at]!, at };
   }

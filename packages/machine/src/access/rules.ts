@@ -51,6 +51,9 @@ export function keyPatternOf(rule: ByteString): KeyPattern | undefined {
   return { reads: /r/i.test(letters), writes: /w/i.test(letters), pattern: rule.slice(head.length) };
 }
 
+/** Whether a pattern is more than a whole name, or a prefix with a star. */
+export const isGlob = (pattern: ByteString): boolean => /[?[\\]|\*./s.test(pattern);
+
 const LONG_FORMS: ReadonlyMap<string, ByteString> = new Map([
   ["allkeys", ALL_KEYS_RULE],
   ["allchannels", ALL_CHANNELS_RULE],

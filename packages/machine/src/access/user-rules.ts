@@ -4,13 +4,15 @@ import { accessErrors } from "../base/access-errors.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Arguments, KnownCommands } from "../base/command.ts";
 import { errors, shown } from "../base/errors.ts";
-import { EVERYTHING, NOTHING, type Selector, withRule } from "./rules.ts";
+import { EVERYTHING, isGlob, NOTHING, type Selector, withRule } from "./rules.ts";
 import { isPasswordHash, type User } from "./user.ts";
 
 const RULES_MAX = 512;
 const SELECTORS_MAX = 16;
 /** Of all patterns of a user. One command must be able to read all users. */
 const PATTERNS_BYTES_MAX = 32 * 1024;
+/** Of the rules with other patterns than names and prefixes. A comparison with them takes at most 0.3 µs for each byte of a name. */
+const GLOBS_BYTES_MAX = 2 * 1024;
 
 /** Clients that have not signed in act as this user, if it needs no password. */
 export const DEFAULT_USER = "default";
@@ -43,6 +45,7 @@ export function withRules<Changed extends User>(before: Changed, words: Argument
   }
   const patterns = user.selectors.flatMap(({ channels, keys }) => [...keys, ...channels]);
   if (patterns.join("").length > PATTERNS_BYTES_MAX) throw accessErrors.patternsTooLong(PATTERNS_BYTES_MAX);
+  if (patterns.filter(isGlob).join("").length > GLOBS_BYTES_MAX) throw accessErrors.globsTooLong(GLOBS_BYTES_MAX);
   return user;
 }
 

@@ -12,8 +12,11 @@ const COMPARISONS_PER_STEP = 64;
 
 type StepCounter = { step(count?: number): void };
 
-/** A condition for one character; `star` matches any number of characters. */
-type Symbol = "star" | ((character: string) => boolean);
+/** `star` matches any number of characters. The others match one: any, that of a code, or those with a 1 in a table. */
+type Symbol = "star" | "any" | number | Uint8Array;
+
+const accepts = (symbol: Exclude<Symbol, "star"> | undefined, code: number): boolean =>
+  typeof symbol === "object" ? symbol[code] === 1 : symbol === code || symbol === "any";
 
 /** Compiles a pattern. The result tests whether a whole text matches. Commands of the machine must pass their budget, here or to each test. */
 export function globOf(pattern: ByteString, budget?: StepCounter): (text: ByteString, steps?: StepCounter) => boolean {
@@ -22,9 +25,6 @@ export function globOf(pattern: ByteString, budget?: StepCounter): (text: ByteSt
   const symbols = symbolsOf(pattern);
   return (text, steps = budget) => matches(symbols, text, steps);
 }
-
-/** Such a pattern also matches each text that begins with a matching one. */
-export const endsWithStar = (pattern: ByteString): boolean => symbolsOf(pattern).at(-1) === "star";
 
 function matches(symbols: readonly Symbol[], text: ByteString, budget: StepCounter | undefined): boolean {
   let at = 0;
@@ -37,7 +37,7 @@ function matches(symbols: readonly Symbol[], text: ByteString, budget: StepCount
     if (symbol === "star") {
       afterStar = ++at;
       starEnd = position;
-    } else if (symbol?.(text[position]!) === true) {
+    } else if (accepts(symbol, text.charCodeAt(position))) {
       at++;
       position++;
     } else if (afterStar >= 0) {
@@ -49,19 +49,18 @@ function matches(symbols: readonly Symbol[], text: ByteString, budget: StepCount
   return at === symbols.length;
 }
 
-function symbolsOf(pattern: ByteString): Symbol[] {
+export function symbolsOf(pattern: ByteString): Symbol[] {
   const symbols: Symbol[] = [];
   for (let at = 0; at < pattern.length; at++) {
     if (pattern[at] === "*") symbols.push("star");
-    else if (pattern[at] === "?") symbols.push(() => true);
+    else if (pattern[at] === "?") symbols.push("any");
     else if (pattern[at] === "[") {
       const { symbol, end } = classAt(pattern, at + 1);
       symbols.push(symbol);
       at = end;
     } else {
       if (pattern[at] === "\\" && at + 1 < pattern.length) at++;
-      const meant = pattern[at];
-      symbols.push((character) => character === meant);
+      symbols.push(pattern.charCodeAt(at));
     }
   }
   return symbols;
@@ -70,15 +69,16 @@ function symbolsOf(pattern: ByteString): Symbol[] {
 /** Parses a character class after its bracket. An unclosed class extends to the end of the pattern. */
 function classAt(pattern: ByteString, start: number): { readonly symbol: Symbol; readonly end: number } {
   const negated = pattern[start] === "^";
-  const members = new Uint8Array(256);
+  const member = negated ? 0 : 1;
+  const members = new Uint8Array(256).fill(1 - member);
   let at = negated ? start + 1 : start;
   for (; at < pattern.length && pattern[at] !== "]"; at++) {
-    if (pattern[at] === "\\" && at + 1 < pattern.length) members[pattern.charCodeAt(++at)] = 1;
+    if (pattern[at] === "\\" && at + 1 < pattern.length) members[pattern.charCodeAt(++at)] = member;
     else if (pattern[at + 1] === "-" && at + 2 < pattern.length) {
       const [low, high] = [pattern.charCodeAt(at), pattern.charCodeAt(at + 2)].sort((left, right) => left - right);
-      members.fill(1, low, high! + 1);
+      members.fill(member, low, high! + 1);
       at += 2;
-    } else members[pattern.charCodeAt(at)] = 1;
+    } else members[pattern.charCodeAt(at)] = member;
   }
-  return { symbol: (character) => (members[character.charCodeAt(0)] === 1) !== negated, end: at };
+  return { symbol: members, end: at };
 }

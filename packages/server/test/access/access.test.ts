@@ -242,19 +242,29 @@ describe("refusal", () => {
     expect(access.refusal("root", definition(replica, "TXN"))).toBeUndefined();
   });
 
+  it("refuses rules whose comparisons would take long, also in several selectors and for channels", async () => {
+    const fixture = await start();
+    await ok(fixture, "USER.SET root PASSWORD swordfish +@all");
+    const slow = `*${"b".repeat(1000)}`;
+    await ok(fixture, `USER.RULES ann on +@all ~${slow} (~${slow}) ~${"c".repeat(1000)}*`);
+    expect(await run(fixture, `USER.RULES ann &${slow}`)).toMatchObject({
+      reply: { text: expect.stringContaining("at most 2048 bytes") },
+    });
+  });
+
   it("ends a check whose patterns need more steps than a command has, also across nested commands", async () => {
     const fixture = await start();
     await ok(fixture, "USER.SET root PASSWORD swordfish +@all");
     // The steps follow from the lengths. The first pattern matches at once, so the test takes no time.
-    const patterns = Array.from({ length: 30 }, (_, at) => `~*${"b".repeat(1000)}${at}`);
+    const patterns = Array.from({ length: 2 }, (_, at) => `~*${"b".repeat(1000)}${at}`);
     await ok(fixture, `USER.RULES ann on +@all ~a* ${patterns.join(" ")}`);
     const key = "a".repeat(1000);
     for (const [name, each] of [
       ["MGET", ` ${key}`],
       ["TXN.EXEC 0", ` 2 GET ${key}`],
     ] as const) {
-      expect(mayRun(fixture, "ann", name + each.repeat(10)), name).toBeUndefined();
-      expect(mayRun(fixture, "ann", name + each.repeat(11)), name).toMatch(/^NOPERM/);
+      expect(mayRun(fixture, "ann", name + each.repeat(159)), name).toBeUndefined();
+      expect(mayRun(fixture, "ann", name + each.repeat(160)), name).toMatch(/^NOPERM/);
     }
   });
 
