@@ -1,7 +1,8 @@
 // Linearizable reads of clients, until they are answered from the state.
 //
 // The engine releases reads in the order of their arrival. One connection can send a thousand slow reads at once, so after a slow read,
-// the later reads of its connection wait behind those of all others.
+// the later reads of its connection wait behind those of all others. The reads of a connection keep their order: it could not
+// send a reply before the earlier ones, so the replies would fill the heap.
 
 import type { Millis } from "@quorate/core";
 import type { Read, Supervisor } from "@quorate/engine";
@@ -31,7 +32,7 @@ export interface ReadsOptions {
 export class Reads {
   readonly #options: ReadsOptions;
   /** Reads that found a deadline which the cluster's time has passed, and log time has not. */
-  #overdue: ClientRead[] = [];
+  #overdue: Read[] = [];
   /** The origins that wait for their next turn, each with the reads that the engine has released meanwhile. */
   readonly #waiting = new Map<ReadOrigin, ClientRead[]>();
   /** Reads without an answer. */
@@ -68,6 +69,8 @@ export class Reads {
   run(read: ClientRead): void {
     const { failed, runtime } = this.#options;
     const { origin } = read;
+    // Before it waits, so that one commit serves all reads that are behind an overdue one.
+    read.wall = Math.min(read.wall, runtime.time);
     const waiting = origin === undefined || this.#waiting.size === 0 ? undefined : this.#waiting.get(origin);
     if (waiting !== undefined) {
       waiting.push(read);
@@ -76,26 +79,28 @@ export class Reads {
     const isWanted = !this.#isStopped && origin?.isClosed !== true;
     let outcome: Outcome | Millis | undefined;
     try {
-      read.wall = Math.min(read.wall, runtime.time);
       if (isWanted) outcome = this.#query(read.words, read.user, read.wall);
     } catch (error) {
       failed(error);
     }
-    if (isWanted && this.lastMs >= SLOW_READ_MS && this.size > 1) this.#endTurn(origin);
-    if (typeof outcome !== "number") this.finish(read, outcome);
-    else {
-      this.#overdue.push(read);
+    if (typeof outcome === "number") {
+      this.#overdue.push(origin === undefined ? read : this.#nextTurn(origin, [read]));
       runtime.advanceTime(outcome);
+      return;
     }
+    if (isWanted && this.lastMs >= SLOW_READ_MS && this.size > 1) this.#endTurn(origin);
+    this.finish(read, outcome);
   }
 
-  /** The next turn begins like a new read, so the state is then between two commits again. */
   #endTurn(origin: ReadOrigin | undefined): void {
-    if (origin === undefined || this.#waiting.has(origin)) return;
-    const { clock, runtime } = this.#options;
-    const reads: ClientRead[] = [];
+    if (origin !== undefined && !this.#waiting.has(origin)) this.#options.runtime.read(this.#nextTurn(origin, []));
+  }
+
+  /** Later reads of the origin wait for the result. It begins like a new read, so the state is then between two commits again. */
+  #nextTurn(origin: ReadOrigin, reads: ClientRead[]): Read {
+    const { clock } = this.#options;
     this.#waiting.set(origin, reads);
-    runtime.read({
+    return {
       ready: () => {
         this.#waiting.delete(origin);
         const until = clock.monotonic() + TURN_MS;
@@ -108,7 +113,7 @@ export class Reads {
         this.#waiting.delete(origin);
         for (const read of reads) this.finish(read);
       },
-    });
+    };
   }
 
   finish({ answer, since }: ClientRead, outcome: Outcome = this.#options.refusal()): void {
@@ -132,7 +137,7 @@ export class Reads {
     this.#options.reports.stop();
     const overdue = this.#overdue;
     this.#overdue = [];
-    for (const read of overdue) this.finish(read);
+    for (const read of overdue) read.fail();
   }
 
   /** The reply, or the deadline that log time must pass first. */

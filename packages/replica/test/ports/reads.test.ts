@@ -13,6 +13,28 @@ it("a stale read is answered when the log has passed an expiry in a commit that 
   expect(reads.stale(["GET", "a"].map(bytesOf), "")).toMatchObject({ reply: { value: "1" } });
 });
 
+it("the later reads of a connection wait for one that has found a deadline", () => {
+  const driver = new Driver({ time: 1000 });
+  driver.run("SET", "a", "1", "PX", "100");
+  const [queue, answered]: [Read[], string[]] = [[], []];
+  const reads = new Reads({
+    machine: driver.machine,
+    runtime: { read: (read: Read) => queue.push(read), time: 2000, advanceTime() {} },
+    clock: { monotonic: () => 0 },
+    observer: { read() {} },
+    reports: { check() {} },
+  } as unknown as ReadsOptions);
+  const origin = { isClosed: false };
+  for (const key of ["a", "b"]) reads.add(["GET", key].map(bytesOf), () => answered.push(key), "", origin);
+  reads.add(["GET", "c"].map(bytesOf), () => answered.push("c"), "", { isClosed: false });
+  for (const read of queue.splice(0)) read.ready();
+  driver.time = 2000;
+  driver.run("SET", "d", "1");
+  reads.applied();
+  for (const read of queue.splice(0)) read.ready();
+  expect(answered).toEqual(["c", "a", "b"]);
+});
+
 describe("a connection with many slow reads", () => {
   /** A read of a key that begins with `slow` takes a second. The engine releases one read at a time, in order. */
   function start() {
