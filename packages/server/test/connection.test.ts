@@ -44,6 +44,8 @@ describe("Connection", () => {
               expect(manual.sent.at(-1)!.way).toBe(hasOpenWrites ? "log" : "read");
             }
           }
+          // Otherwise the replies of the faster way would wait in memory.
+          expect(new Set(manual.open.map(({ way }) => way)).size).toBeLessThan(2);
         }
         while (manual.open.length > 0) manual.settle(manual.open[0]!, replied(manual.open[0]!.name));
         expect(manual.sent.map(({ name }) => name)).toEqual(sent.filter((name) => !name.startsWith("local")));
@@ -67,6 +69,24 @@ describe("Connection", () => {
     expect(manual.open.map(({ way, name }) => `${way} ${name}`)).toEqual(["read GET a", "read GET b"]);
     for (const one of manual.open) manual.settle(one, replied("1"));
     expect(manual.open.map(({ way, name }) => `${way} ${name}`)).toEqual(["log SET c 3", "log GET c"]);
+  });
+
+  it("lets no read overtake earlier ones that take a slower way", () => {
+    const manual = new ManualReplica(createSoloReplica());
+    const { connection, send, answers } = connect(manual.replica);
+    const open = (): string[] => manual.open.map(({ way, name }) => `${way} ${name}`);
+    send("SET a 1", "GET a");
+    manual.settle(manual.open[0]!, replied("OK"));
+    send("GET b");
+    expect(open()).toEqual(["log GET a"]);
+    manual.settle(manual.open[0]!, replied("1"));
+    expect(open()).toEqual(["read GET b"]);
+    const readStale = vi.spyOn(manual.replica, "readStale");
+    connection.stale = true;
+    send("GET c");
+    expect(readStale).not.toHaveBeenCalled();
+    manual.settle(manual.open[0]!, replied("2"));
+    expect(answers.map(({ text }) => text)).toEqual(["OK", "1", "2", "nil"]);
   });
 
   it("replaces secrets before it submits a command, and delays later commands meanwhile", async () => {

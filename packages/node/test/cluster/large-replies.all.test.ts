@@ -38,6 +38,12 @@ async function post(path: string, body: object): Promise<void> {
 const WAYS: Readonly<Record<string, (words: Words) => Promise<void>>> = {
   "one HTTP request": (words) => post("/v1/commands", { words }),
   "an HTTP request with many commands": (words) => post("/v1/commands", { commands: repeated(14, { words }) }),
+  async "an HTTP request whose first read waits for an expiry"(words) {
+    // One of the keys expires in each millisecond.
+    await client.run("EVAL", "for i = 1, 20000 do redis.call('SET', i, 1, 'PX', i) end", "0");
+    const first = { words: ["EXISTS", ...Array.from({ length: 20_000 }, (_, at) => String(at))] };
+    await post("/v1/commands", { commands: [first, ...repeated(60, { words })] });
+  },
   // biome-ignore lint/suspicious/noThenProperty: the field of the API
   "an HTTP transaction": (words) => post("/v1/txn", { then: [words] }),
   async "a WebSocket"(words) {

@@ -6,6 +6,7 @@
 // - A read that follows an unanswered write goes through the log, behind that write. The same holds while a handler has open
 //   writes, such as a blocking command that a write of this connection has woken.
 // - A write that follows an unanswered read is submitted after the read was answered.
+// - No read overtakes an earlier command on a faster way. Its reply would wait in memory, where no limit counts it.
 // - A command without a reply in time gets an error that says whether it may have been applied. Large commands extend that time.
 // - If it is unknown whether a command was applied, and later ones were already submitted, the connection ends after the error.
 
@@ -84,6 +85,7 @@ export class Pipeline implements HandlerPipeline {
   #tasks = 0;
   #openReads = 0;
   #openWrites = 0;
+  #openLoggedReads = 0;
   #timer: NodeJS.Timeout | undefined;
   #resting: NodeJS.Timeout | undefined;
   #restMs = REST_MS_MIN;
@@ -157,6 +159,7 @@ export class Pipeline implements HandlerPipeline {
     else if (entry.writes && this.#openReads > 0) this.#submitBehindReads(entry, command);
     else if (entry.writes || this.#openWrites > 0 || (!stale && this.#handlersWrite && this.#mayLog(entry)))
       this.#submit(entry, command);
+    else if (stale ? this.queue.head !== entry : this.#openLoggedReads > 0) this.#readBehindAll(entry, command);
     else if (stale) this.#readStale(entry);
     else {
       entry.way = "barrier";
@@ -270,6 +273,16 @@ export class Pipeline implements HandlerPipeline {
     ]);
   }
 
+  /** The earlier commands have deadlines of their own, so that of the read begins afterwards. */
+  #readBehindAll(entry: Entry, command: TableEntry): void {
+    const before = this.#state;
+    this.suspend(entry);
+    this.afterEarlier(entry, () => {
+      this.#state = before;
+      this.resume(entry, command, false);
+    });
+  }
+
   #located(words: Words): Words {
     const { database } = this.#options.settings;
     return database === 0 ? words : [bytesOf(databasePrefix(database)), ...words];
@@ -289,6 +302,7 @@ export class Pipeline implements HandlerPipeline {
     const { session, clientSignature, notAfter } = entry.options;
     entry.way = "log";
     if (entry.writes) this.#countWrite(1);
+    else this.#openLoggedReads++;
     // A large command goes into the log in parts. The next command must not overtake it.
     const blocks = payloadBytes(entry.words) / this.#replica.genesis.limits.payloadBytesMax;
     if (blocks > 0.5) this.holdLater(entry);
@@ -407,6 +421,7 @@ export class Pipeline implements HandlerPipeline {
   #countAnswered(entry: Entry): void {
     if (entry.way === "barrier") this.#openReads--;
     else if (entry.way === "log" && entry.writes) this.#countWrite(-1);
+    else if (entry.way === "log") this.#openLoggedReads--;
   }
 
   #countWrite(change: 1 | -1): void {
