@@ -11,7 +11,7 @@ const RULES_MAX = 512;
 const SELECTORS_MAX = 16;
 /** Of all patterns of a user. One command must be able to read all users. */
 const PATTERNS_BYTES_MAX = 32 * 1024;
-/** Of the rules with other patterns than names and prefixes. A comparison with them takes at most 0.3 µs for each byte of a name. */
+/** Of the rules that are no names or prefixes. To compare a name with them takes about 0.3 µs for each byte. */
 const GLOBS_BYTES_MAX = 2 * 1024;
 
 /** Clients that have not signed in act as this user, if it needs no password. */
