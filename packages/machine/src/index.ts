@@ -5,6 +5,7 @@ export { ruleCategories } from "./access/rule-facts.ts";
 export { ALL_CHANNELS_RULE, ALL_KEYS_RULE, ruleNamesIn, type Selector, selectorOf } from "./access/rules.ts";
 export { STEP_LIMIT_MIN } from "./access/step-limits.ts";
 export type { User } from "./access/user.ts";
+export { UserCache } from "./access/user-cache.ts";
 export { DEFAULT_USER, OPEN as OPEN_USER, SHA256 } from "./access/user-rules.ts";
 export { USER_NAME } from "./access/users.ts";
 export {

@@ -4,7 +4,6 @@
 // Invariants: secrets are stored as hashes only, a token belongs to one user, and if there are users, at least one of
 // them can sign in and administer users.
 
-import { ByteMap } from "../base/byte-map.ts";
 import { type ByteString, copyOf, utf8 } from "../base/byte-string.ts";
 import { endOf } from "../base/layout.ts";
 import { packList, Unpacker, varint } from "../base/packing.ts";
@@ -13,6 +12,7 @@ import { Permissions } from "./permissions.ts";
 import { DROPPED, OPERATOR } from "./principals.ts";
 import { NOTHING, rulesOf, selectorOf } from "./rules.ts";
 import type { User } from "./user.ts";
+import { UserCache } from "./user-cache.ts";
 import { CLOSED, DEFAULT_USER } from "./user-rules.ts";
 
 export interface StoredUser extends User {
@@ -57,7 +57,7 @@ interface Decoded {
 export class Users {
   readonly #batch: Batch;
   /** By name. An entry is valid while its record is the current one. */
-  readonly #decoded = new ByteMap<Decoded>();
+  readonly #decoded = new UserCache<Decoded>();
 
   constructor(batch: Batch) {
     this.#batch = batch;
@@ -137,7 +137,7 @@ export class Users {
     if (known?.record === record) return known;
     const user = unpackUser(copyOf(name), record);
     const decoded = { key, record, user, permissions: new Permissions(user) };
-    this.#decoded.set(user.name, decoded);
+    this.#decoded.set(user.name, decoded, user);
     return decoded;
   }
 
@@ -169,7 +169,6 @@ export class Users {
     this.#forgetTokens(name);
     this.#batch.delete(NAMES + name);
     if (this.revokedAt(name) > 0) this.#batch.delete(REVOKED + name);
-    this.#decoded.delete(name);
     this.#changed();
   }
 

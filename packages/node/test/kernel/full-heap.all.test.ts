@@ -65,6 +65,16 @@ it("the full caches, the largest commit and a query during it fit into the small
   for (let at = 0; at < 10; at++) must(script(`if ${at} < 0 then ${"a=b+b+b+b ".repeat(5000)} end`));
   must(["ETH.SEND", new Wallet(1).sign({ to: addressOf(0), data: word(CONTRACTS), gas: 1e6 }).raw]);
 
+  const rules = times(500, (at) => `~${String(at).padEnd(60, "k")}`);
+  must(["USER.SET", "root", "HASH", "scrypt$1", "+@all"]);
+  for (const name of times(300, (at) => `user${at}`)) {
+    driver.user = "root";
+    must(["USER.SET", name, "+@all", "resetkeys", "~k", ...rules]);
+    driver.user = name;
+    must(["EXISTS", "k"]);
+  }
+  driver.user = "root";
+
   const peaks: number[] = [];
   driver.machine.observer.counterExceeded = () => peaks.push(liveBytes() - before);
   const replies = times(34, () => script(`${VALUE} return value`));

@@ -1,13 +1,11 @@
 // The users in this replica's state. Users are cached until the state counts another change of users, so that a permission
 // check needs no query.
 import type { SignInStamp } from "@quorate/core";
-import { bytesOf, Permissions, type Reply, selectorOf, type User, utf8 } from "@quorate/machine";
+import { bytesOf, Permissions, type Reply, selectorOf, type User, UserCache, utf8 } from "@quorate/machine";
 import type { ReplicaApi } from "../replica-api.ts";
 import { costOf, decoyOf } from "./secrets.ts";
 
 const NAME_CHARACTERS_MAX = 64;
-/** Cached names, including unknown ones. */
-const CACHED_MAX = 4096;
 
 export interface KnownUser extends User {
   readonly permissions: Permissions;
@@ -20,7 +18,8 @@ export interface KnownUser extends User {
 
 export class UserDirectory {
   readonly #replica: ReplicaApi;
-  readonly #users = new Map<string, KnownUser | undefined>();
+  /** Also has unknown names. */
+  readonly #users = new UserCache<KnownUser | undefined>();
   #revisionIndex = -1;
   #revision: number | undefined;
   #hashCounts: { readonly revision: number | undefined; readonly counts: ReadonlyMap<string, number> } | undefined;
@@ -46,8 +45,8 @@ export class UserDirectory {
   find(name: string): KnownUser | undefined {
     if (this.revision === undefined || name.length > NAME_CHARACTERS_MAX) return undefined;
     if (!this.#users.has(name)) {
-      if (this.#users.size >= CACHED_MAX) this.#users.clear();
-      this.#users.set(name, this.#read(name));
+      const user = this.#read(name);
+      this.#users.set(name, user, user);
     }
     return this.#users.get(name);
   }

@@ -1,5 +1,5 @@
 // JSON-RPC 2.0 at `/eth`: single requests and batches, over HTTP and WebSocket.
-import type { Route, RouteHost, RouteSession } from "@quorate/server";
+import { HELD_BYTES_MAX, type Route, type RouteHost, type RouteSession } from "@quorate/server";
 import { CertificateCollector } from "../stake/certify.ts";
 import { Caller } from "./caller.ts";
 import { Filters } from "./filters.ts";
@@ -23,7 +23,9 @@ const BATCH_BYTES_MAX = 25 * 1024 * 1024;
 /** The same for the time that its reads have run. */
 const BATCH_MS_MAX = 5000;
 /** As `BATCH_BYTES_MAX`, for the unfinished batches of all clients. The HTTP server counts only finished answers. */
-const TOTAL_BYTES_MAX = 128 * 1024 * 1024;
+const TOTAL_BYTES_MAX = HELD_BYTES_MAX / 4;
+/** A batch may always have this many bytes of results. */
+const OWN_RESULT_BYTES = 16 * 1024;
 /** Memory of the unanswered messages of all clients. The HTTP server counts only their text, which can be 60 times smaller. */
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 /** Beyond that limit, each client may still have one message of this size. */
@@ -65,6 +67,8 @@ export function createRpcRoute(host: RouteHost): Route {
 
 /** The size of the results of one message, and the time of its reads. */
 interface Results {
+  /** The results of a batch stay in the heap until its last request is answered. */
+  readonly isBatch: boolean;
   bytes: number;
   ms: number;
 }
@@ -101,7 +105,7 @@ class RpcSession implements RouteSession {
       const error = new RpcError(LIMIT_EXCEEDED, "too many requests at once; send fewer or smaller ones");
       return failure(typeof id === "object" ? null : id, error);
     }
-    const results = { bytes: 0, ms: 0 };
+    const results = { isBatch: Array.isArray(message), bytes: 0, ms: 0 };
     this.#addWaiting(bytes);
     try {
       return await this.#answerAll(message, results);
@@ -173,7 +177,7 @@ class RpcSession implements RouteSession {
       const { caller } = this.#context;
       const { readMs } = caller;
       const result = await Promise.resolve(read()).finally(() => (results.ms += caller.readMs - readMs));
-      if (results.bytes > 0 && this.#total.bytes > TOTAL_BYTES_MAX)
+      if (results.isBatch && results.bytes + result.length > OWN_RESULT_BYTES && this.#total.bytes > TOTAL_BYTES_MAX)
         throw new RpcError(LIMIT_EXCEEDED, "too many large batches at once; try again in a moment");
       results.bytes += result.length;
       this.#total.bytes += result.length;

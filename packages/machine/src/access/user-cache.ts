@@ -1,0 +1,41 @@
+// Keeps decoded users by name. A user with many rules takes 100 kB, so the number of users alone does not bound the memory.
+import { ByteMap } from "../base/byte-map.ts";
+import type { User } from "./user.ts";
+
+/** Enough for all users of a cluster, if each has a few rules. */
+const BYTES_MAX = 4 * 1024 * 1024;
+const USER_BYTES = 1024;
+/** A rule is a string, and its compiled form an object. */
+const RULE_BYTES = 192;
+
+function memoryOf(user: User | undefined): number {
+  const rules = user?.selectors.flatMap(({ channels, commands, keys }) => [...commands, ...keys, ...channels]) ?? [];
+  return rules.reduce((bytes, rule) => bytes + RULE_BYTES + 2 * rule.length, USER_BYTES);
+}
+
+/** A map that starts again when it is full. */
+export class UserCache<Value> {
+  readonly #values = new ByteMap<Value>();
+  #bytes = 0;
+
+  get(name: string): Value | undefined {
+    return this.#values.get(name);
+  }
+
+  has(name: string): boolean {
+    return this.#values.has(name);
+  }
+
+  /** The value keeps `user` in memory. */
+  set(name: string, value: Value, user: User | undefined): void {
+    const bytes = memoryOf(user);
+    if (this.#bytes + bytes > BYTES_MAX) this.clear();
+    this.#bytes += bytes;
+    this.#values.set(name, value);
+  }
+
+  clear(): void {
+    this.#values.clear();
+    this.#bytes = 0;
+  }
+}
