@@ -37,6 +37,7 @@
 //   npm run bench -- members           pauses of changes of the members while 64 connections write, three runs
 //   npm run bench -- start             starts of a replica with 20 MiB and with 2 GiB of state (`start 200`: 200 MiB)
 //   npm run bench -- lost-disk         a member copies 2 GiB of state after it lost its disk (`lost-disk 200`: 200 MiB)
+//   npm run bench -- size              ten million keys, 5 GB: writes, restarts, a backup, a new member, a restore (`size 100000`: fewer)
 //   npm run bench -- endurance         CPU, memory and disk during an hour of load (`endurance 10`: ten minutes)
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -46,6 +47,7 @@ import { benchFailover, benchPauses, benchPeer } from "./cluster/failover.ts";
 import { benchFlood } from "./cluster/flood.ts";
 import { benchLostDisk } from "./cluster/lost-disk.ts";
 import { benchMemberChanges } from "./cluster/member-changes.ts";
+import { benchSize } from "./cluster/size.ts";
 import { benchStart } from "./cluster/start.ts";
 import { benchVotes } from "./cluster/votes.ts";
 import { benchByzantine, benchFive, benchKilled, benchValidators } from "./compare/committees.ts";
@@ -130,6 +132,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   members: (runs) => benchMemberChanges(Number(runs ?? COMPARE_RUNS)),
   "lost-disk": (mib) => benchLostDisk(mib === undefined ? LARGE_MIB : Number(mib)),
   start: (mib) => benchStart(mib === undefined ? LARGE_MIB : Number(mib)),
+  size: (keys) => benchSize(Number(keys ?? 10 * MILLION)),
   endurance: (minutes) => benchEndurance(minutes === undefined ? HOUR_MIN : Number(minutes)),
 };
 const SHORT = ["latency"];

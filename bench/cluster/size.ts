@@ -1,0 +1,229 @@
+// Fills three replicas with strings, and measures what an operator does with them. Each stage ends with a check of the data.
+//
+// If `BENCH_DIR` names a folder, the data and the finished stages stay there, and a second run continues after them.
+import { createHash, randomBytes, randomInt } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { StatusReport } from "@quorate/client/api";
+import { endScope, freePorts, pause, temporaryDirectory } from "@quorate/test-kit";
+import { quorateCommand } from "@quorate/test-kit/process-cluster";
+import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
+import { now } from "./load/clock.ts";
+import { type RedisClient, type Reply, RespError } from "./load/redis.ts";
+import { HEAP_MIB, type Ports, SizedCluster } from "./sized-cluster.ts";
+
+const FOUNDERS = ["a", "b", "c"];
+const VALUE_BYTES = 500;
+const KEYS_PER_MSET = 1000;
+const FILLERS = 4;
+const CONNECTIONS = 64;
+/** The loads last this long for each million keys, so that they include many flushes of a large state. */
+const WRITE_MS_PER_MILLION = 12_000;
+const READ_MS_PER_MILLION = 2000;
+const CHECKED_KEYS = 1000;
+const SAMPLE_MS = 500;
+const RETRY_MS = 200;
+const GB = 1e9;
+
+/** What a second run needs. */
+interface Progress {
+  readonly keys: number;
+  readonly ports: Readonly<Record<string, Ports>>;
+  members: readonly string[];
+  /** The hash of the checked keys after the last write. */
+  hash: string;
+  readonly stages: Record<string, object>;
+  readonly loads: Record<string, object>;
+  backupBytes: number;
+}
+
+const LETTERS = randomBytes(2 ** 20).toString("base64");
+const keyOf = (nth: number): string => `key:${String(nth).padStart(12, "0")}`;
+
+function newValue(): string {
+  const from = randomInt(LETTERS.length - VALUE_BYTES);
+  return LETTERS.slice(from, from + VALUE_BYTES);
+}
+
+export async function benchSize(keys: number, kept = process.env["BENCH_DIR"]): Promise<Findings> {
+  try {
+    const directory = kept ?? temporaryDirectory("size");
+    mkdirSync(directory, { recursive: true });
+    const file = join(directory, "progress.json");
+    const progress: Progress = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : await newProgress(keys);
+    if (progress.keys !== keys) throw new Error(`${directory} has ${progress.keys} keys; set another BENCH_DIR`);
+    const cluster = new SizedCluster(directory, await quorateCommand(), progress.ports);
+    await new Run(cluster, progress, file).all(join(directory, "size.backup"));
+    const data = `${keys} keys of ${keyOf(0).length} bytes with values of ${VALUE_BYTES} bytes`;
+    return {
+      tables: { stages: Object.values(progress.stages), loads: Object.values(progress.loads) },
+      notes: [`${data}; a heap of ${HEAP_MIB} MiB; the backup has ${(progress.backupBytes / GB).toFixed(2)} GB`],
+    };
+  } finally {
+    await endScope();
+  }
+}
+
+async function newProgress(keys: number): Promise<Progress> {
+  const names = [...FOUNDERS, "d"];
+  const free = [...(await freePorts(3 * names.length))];
+  const ports = names.map((name) => [name, { peer: free.pop(), redis: free.pop(), http: free.pop() }]);
+  return { keys, ports: Object.fromEntries(ports), members: FOUNDERS, hash: "", stages: {}, loads: {}, backupBytes: 0 };
+}
+
+class Run {
+  readonly #cluster: SizedCluster;
+  readonly #progress: Progress;
+  readonly #file: string;
+
+  constructor(cluster: SizedCluster, progress: Progress, file: string) {
+    this.#cluster = cluster;
+    this.#progress = progress;
+    this.#file = file;
+  }
+
+  async all(backup: string): Promise<void> {
+    const [cluster, progress] = [this.#cluster, this.#progress];
+    const anyKey = (): string => keyOf(randomInt(progress.keys));
+    const startAll = () => Promise.all(progress.members.map((name) => cluster.start(name)));
+    const deleteCluster = async (): Promise<void> => {
+      await Promise.all(cluster.running.map((name) => cluster.end(name, "SIGKILL")));
+      rmSync(cluster.folder, { recursive: true, force: true });
+    };
+    if (!("fill" in progress.stages)) {
+      await deleteCluster();
+      await cluster.create(FOUNDERS, "init");
+    }
+    if (!("replace a dead member" in progress.stages)) await startAll();
+    await this.#stage("fill", () => this.#fill());
+    await this.#stage("random writes", async () => {
+      await this.#load("`SET`", WRITE_MS_PER_MILLION, () => ["SET", anyKey(), newValue()]);
+      progress.hash = await this.#hashAt("a");
+    });
+    await this.#stage("restart after `kill -9`", () => this.#restart("SIGKILL"));
+    await this.#stage("restart after SIGTERM", () => this.#restart("SIGTERM"));
+    await this.#stage("random reads", () => this.#load("`GET`", READ_MS_PER_MILLION, () => ["GET", anyKey()]));
+    await this.#stage("backup", async () => {
+      rmSync(backup, { force: true });
+      await cluster.run("backup", backup, "--url", cluster.url("a"));
+      progress.backupBytes = statSync(backup).size;
+    });
+    await this.#stage("replace a dead member", () => this.#replace());
+    // The disk need not hold two clusters.
+    await deleteCluster();
+    await this.#stage("restore", async () => {
+      await cluster.create(progress.members, "restore", backup);
+      await startAll();
+    });
+  }
+
+  async #stage(stage: string, work: () => Promise<void>): Promise<void> {
+    const [cluster, progress] = [this.#cluster, this.#progress];
+    if (stage in progress.stages) return;
+    let [memory, disk] = [0, 0];
+    const sample = (): void => {
+      [memory, disk] = [Math.max(memory, cluster.memoryBytes()), Math.max(disk, cluster.diskBytes())];
+    };
+    const [began, cpuBefore] = [now(), cluster.cpuSeconds()];
+    const timer = setInterval(sample, SAMPLE_MS);
+    await work().finally(() => clearInterval(timer));
+    sample();
+    const row = {
+      stage,
+      "time, s": Math.round((now() - began) / 1000),
+      "CPU time, s": Math.round(cluster.cpuSeconds() - cpuBefore),
+      "most memory, MiB": Math.round(memory / 2 ** 20),
+      "most disk, GB": disk / GB,
+      "disk at the end, GB": cluster.diskBytes() / GB,
+    };
+    for (const name of cluster.running)
+      if ((await this.#hashAt(name)) !== progress.hash) throw new Error(`${name} has other values after: ${stage}`);
+    progress.stages[stage] = row;
+    writeFileSync(this.#file, JSON.stringify(progress));
+    console.error(JSON.stringify(row));
+  }
+
+  /** In the order of the keys, which is the cheapest one. */
+  async #fill(): Promise<void> {
+    const { keys } = this.#progress;
+    let next = 0;
+    await this.#withClients(FILLERS, async (client) => {
+      while (next < keys) {
+        const names = Array.from({ length: Math.min(KEYS_PER_MSET, keys - next) }, () => keyOf(next++));
+        await this.#send(client, ["MSET", ...names.flatMap((key) => [key, newValue()])]);
+      }
+    });
+    this.#progress.hash = await this.#hashAt("a");
+  }
+
+  /** Each connection sends its next command when it has a reply. */
+  async #load(command: string, msPerMillion: number, next: () => readonly string[]): Promise<void> {
+    const latencies: number[] = [];
+    const [began, cpuBefore] = [now(), this.#cluster.cpuSeconds()];
+    const end = began + (msPerMillion * this.#progress.keys) / 1e6;
+    await this.#withClients(CONNECTIONS, async (client) => {
+      for (let sentAt = now(); sentAt < end; sentAt = now()) {
+        await this.#send(client, next());
+        latencies.push(now() - sentAt);
+      }
+    });
+    latencies.sort((a, b) => a - b);
+    this.#progress.loads[command] = {
+      command,
+      "commands/s": Math.round((1000 * latencies.length) / (now() - began)),
+      "median ms": latencies[latencies.length >> 1],
+      "p99 ms": latencies[Math.floor(0.99 * latencies.length)],
+      "longest ms": latencies.at(-1),
+      "CPU µs": Math.round((1e6 * (this.#cluster.cpuSeconds() - cpuBefore)) / latencies.length),
+    };
+    console.error(JSON.stringify(this.#progress.loads[command]));
+  }
+
+  async #restart(signal: NodeJS.Signals): Promise<void> {
+    await this.#cluster.end("b", signal);
+    await this.#cluster.start("b");
+  }
+
+  async #replace(): Promise<void> {
+    const cluster = this.#cluster;
+    await cluster.end("c", "SIGKILL");
+    const output = await cluster.run("member", "replace", "c", "--as", "d", "--url", cluster.url("a"));
+    await cluster.join("d", output.trim().split("\n").at(-1)!);
+    for (; ; await pause(RETRY_MS)) {
+      cluster.checkRunning();
+      const { members } = (await (await fetch(`${cluster.url("a")}/v1/status`)).json()) as StatusReport;
+      if (members.every(({ name }) => name !== "c")) break;
+    }
+    this.#progress.members = cluster.running;
+  }
+
+  /** Checks the number of keys at a replica, and hashes the values of some. */
+  async #hashAt(name: string): Promise<string> {
+    const { keys } = this.#progress;
+    const client = this.#cluster.client(name);
+    const names = Array.from({ length: CHECKED_KEYS }, (_, nth) => keyOf(Math.floor((nth * keys) / CHECKED_KEYS)));
+    const [count, values] = [await this.#send(client, ["DBSIZE"]), await this.#send(client, ["MGET", ...names])];
+    client.close();
+    if (count !== keys || (values as readonly Reply[]).includes(null))
+      throw new Error(`${name} lacks keys: it counts ${count} of ${keys}`);
+    return createHash("sha256").update(JSON.stringify(values)).digest("hex");
+  }
+
+  async #withClients(count: number, use: (client: RedisClient) => Promise<void>): Promise<void> {
+    const { running } = this.#cluster;
+    const clients = Array.from({ length: count }, (_, nth) => this.#cluster.client(running[nth % running.length]!));
+    await Promise.all(clients.map((client) => use(client).finally(() => client.close())));
+  }
+
+  /** Repeats a command that a busy replica refuses, or leaves without a result. All commands here are idempotent. */
+  async #send(client: RedisClient, words: readonly string[]): Promise<Reply> {
+    for (; ; await pause(RETRY_MS)) {
+      const reply = await client.run(words);
+      if (reply === null || typeof reply !== "object" || Array.isArray(reply)) return reply as Reply;
+      this.#cluster.checkRunning();
+      if (reply instanceof RespError && !/^(TRYAGAIN|UNKNOWN|UNCERTAIN)/.test(reply.message))
+        throw new Error(`${words[0]} failed: ${reply.message}`);
+      console.error(`${words[0]} is repeated after ${JSON.stringify(reply)}`);
+    }
+  }
+}
