@@ -177,7 +177,7 @@ function checkHeap(limits: Limits): void {
     `the limits of the cluster need a heap of ${needed} MiB, but this process has ${heap} MiB`,
     [
       `start the replica with NODE_OPTIONS=--max-old-space-size=${needed}`,
-      "or restore a backup as a cluster with lower limits: quorate restore --heap-mib",
+      "restore a backup as a cluster with lower limits: quorate restore --heap-mib",
     ],
   );
 }
