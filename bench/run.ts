@@ -37,7 +37,7 @@
 //   npm run bench -- members           pauses of changes of the members while 64 connections write, three runs
 //   npm run bench -- start             starts of a replica with 20 MiB and with 2 GiB of state (`start 200`: 200 MiB)
 //   npm run bench -- lost-disk         a member copies 2 GiB of state after it lost its disk (`lost-disk 200`: 200 MiB)
-//   npm run bench -- size              ten million keys, 5 GB: writes, restarts, a backup, a new member, a restore (`size 100000`: fewer)
+//   npm run bench -- size              writes, restarts, a backup, a replacement and a restore with 5 GB (`size 100000 500`: keys, bytes)
 //   npm run bench -- endurance         CPU, memory and disk during an hour of load (`endurance 10`: ten minutes)
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -76,6 +76,7 @@ const ENCRYPTION_PAIRS = 5;
 const HOUR_MIN = 60;
 const LARGE_MIB = 2048;
 const VALUE_MIB = 8;
+const SIZE_VALUE_BYTES = 500;
 const LONGEST_ENTRIES = 100_000;
 
 const committeesUpTo = (most: number): readonly number[] => [4, 10, 19, 30, 43, 100].filter((size) => size <= most);
@@ -83,7 +84,9 @@ const committeesUpTo = (most: number): readonly number[] => [4, 10, 19, 30, 43, 
 type Result = readonly object[] | Findings;
 const several = (tables: Findings["tables"]): Findings => ({ tables, notes: [] });
 
-const sections: Readonly<Record<string, (argument: string | undefined) => Promise<Result> | Result>> = {
+const sections: Readonly<
+  Record<string, (argument: string | undefined, second: string | undefined) => Promise<Result> | Result>
+> = {
   latency: () => benchLatency(),
   regions: () => benchRegions(),
   counts: () => benchCounts(),
@@ -132,7 +135,8 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   members: (runs) => benchMemberChanges(Number(runs ?? COMPARE_RUNS)),
   "lost-disk": (mib) => benchLostDisk(mib === undefined ? LARGE_MIB : Number(mib)),
   start: (mib) => benchStart(mib === undefined ? LARGE_MIB : Number(mib)),
-  size: (keys) => benchSize(Number(keys ?? 10 * MILLION)),
+  size: (keys, bytes) =>
+    benchSize({ keys: Number(keys ?? 10 * MILLION), valueBytes: Number(bytes ?? SIZE_VALUE_BYTES) }),
   endurance: (minutes) => benchEndurance(minutes === undefined ? HOUR_MIN : Number(minutes)),
 };
 const SHORT = ["latency"];
@@ -153,7 +157,8 @@ for (const name of wanted)
 
 const all = { tables: {} as Record<string, readonly object[]>, notes: [] as string[] };
 for (const name of wanted.length === 0 ? SHORT : wanted) {
-  const result = await sections[name]!(words[words.indexOf(name) + 1]?.match(/^\d+$|.*\.mjs$/)?.[0]);
+  const [first, second] = words.slice(words.indexOf(name) + 1).map((word) => word.match(/^\d+$|.*\.mjs$/)?.[0]);
+  const result = await sections[name]!(first, first === undefined ? undefined : second);
   const { notes, tables } = "tables" in result ? result : several({ "": result });
   for (const [part, rows] of Object.entries(tables)) {
     const title = part === "" ? name : `${name}: ${part}`;

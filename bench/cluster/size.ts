@@ -13,21 +13,27 @@ import { type RedisClient, type Reply, RespError } from "./load/redis.ts";
 import { HEAP_MIB, type Ports, SizedCluster } from "./sized-cluster.ts";
 
 const FOUNDERS = ["a", "b", "c"];
-const VALUE_BYTES = 500;
-const KEYS_PER_MSET = 1000;
+const MSET_BYTES = 500_000;
 const FILLERS = 4;
 const CONNECTIONS = 64;
-/** The loads last this long for each million keys, so that they include many flushes of a large state. */
-const WRITE_MS_PER_MILLION = 12_000;
-const READ_MS_PER_MILLION = 2000;
+/** The loads last this long for each gigabyte of values, so that they include many flushes of a large state. */
+const WRITE_MS_PER_GB = 24_000;
+const READ_MS_PER_GB = 4000;
+/** While the operator works, one client changes this many random keys, and then pauses. */
+const STEADY_KEYS = 20;
+const STEADY_PAUSE_MS = 200;
 const CHECKED_KEYS = 1000;
 const SAMPLE_MS = 500;
 const RETRY_MS = 200;
 const GB = 1e9;
 
-/** What a second run needs. */
-interface Progress {
+interface Size {
   readonly keys: number;
+  readonly valueBytes: number;
+}
+
+/** What a second run needs. */
+interface Progress extends Size {
   readonly ports: Readonly<Record<string, Ports>>;
   members: readonly string[];
   /** The hash of the checked keys after the last write. */
@@ -40,21 +46,20 @@ interface Progress {
 const LETTERS = randomBytes(2 ** 20).toString("base64");
 const keyOf = (nth: number): string => `key:${String(nth).padStart(12, "0")}`;
 
-function newValue(): string {
-  const from = randomInt(LETTERS.length - VALUE_BYTES);
-  return LETTERS.slice(from, from + VALUE_BYTES);
-}
-
-export async function benchSize(keys: number, kept = process.env["BENCH_DIR"]): Promise<Findings> {
+export async function benchSize(size: Size, kept = process.env["BENCH_DIR"]): Promise<Findings> {
+  const { keys, valueBytes } = size;
+  if (keys < 2 * CHECKED_KEYS || valueBytes > MSET_BYTES)
+    throw new Error(`use at least ${2 * CHECKED_KEYS} keys, and values of at most ${MSET_BYTES} bytes`);
   try {
     const directory = kept ?? temporaryDirectory("size");
     mkdirSync(directory, { recursive: true });
     const file = join(directory, "progress.json");
-    const progress: Progress = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : await newProgress(keys);
-    if (progress.keys !== keys) throw new Error(`${directory} has ${progress.keys} keys; set another BENCH_DIR`);
+    const progress: Progress = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : await newProgress(size);
+    if (progress.keys !== keys || progress.valueBytes !== valueBytes)
+      throw new Error(`${directory} has data of another size; set another BENCH_DIR`);
     const cluster = new SizedCluster(directory, await quorateCommand(), progress.ports);
     await new Run(cluster, progress, file).all(join(directory, "size.backup"));
-    const data = `${keys} keys of ${keyOf(0).length} bytes with values of ${VALUE_BYTES} bytes`;
+    const data = `${keys} keys of ${keyOf(0).length} bytes with values of ${valueBytes} bytes`;
     return {
       tables: { stages: Object.values(progress.stages), loads: Object.values(progress.loads) },
       notes: [`${data}; a heap of ${HEAP_MIB} MiB; the backup has ${(progress.backupBytes / GB).toFixed(2)} GB`],
@@ -64,17 +69,27 @@ export async function benchSize(keys: number, kept = process.env["BENCH_DIR"]): 
   }
 }
 
-async function newProgress(keys: number): Promise<Progress> {
+async function newProgress(size: Size): Promise<Progress> {
   const names = [...FOUNDERS, "d"];
   const free = [...(await freePorts(3 * names.length))];
   const ports = names.map((name) => [name, { peer: free.pop(), redis: free.pop(), http: free.pop() }]);
-  return { keys, ports: Object.fromEntries(ports), members: FOUNDERS, hash: "", stages: {}, loads: {}, backupBytes: 0 };
+  return {
+    ...size,
+    ports: Object.fromEntries(ports),
+    members: FOUNDERS,
+    hash: "",
+    stages: {},
+    loads: {},
+    backupBytes: 0,
+  };
 }
 
 class Run {
   readonly #cluster: SizedCluster;
   readonly #progress: Progress;
   readonly #file: string;
+  /** In the present stage. */
+  #longestWriteMs: number | undefined;
 
   constructor(cluster: SizedCluster, progress: Progress, file: string) {
     this.#cluster = cluster;
@@ -97,18 +112,18 @@ class Run {
     if (!("replace a dead member" in progress.stages)) await startAll();
     await this.#stage("fill", () => this.#fill());
     await this.#stage("random writes", async () => {
-      await this.#load("`SET`", WRITE_MS_PER_MILLION, () => ["SET", anyKey(), newValue()]);
+      await this.#load("`SET`", WRITE_MS_PER_GB, () => ["SET", anyKey(), this.#newValue()]);
       progress.hash = await this.#hashAt("a");
     });
-    await this.#stage("restart after `kill -9`", () => this.#restart("SIGKILL"));
-    await this.#stage("restart after SIGTERM", () => this.#restart("SIGTERM"));
-    await this.#stage("random reads", () => this.#load("`GET`", READ_MS_PER_MILLION, () => ["GET", anyKey()]));
+    await this.#stage("restart after `kill -9`", () => this.#whileWriting(() => this.#restart("SIGKILL")));
+    await this.#stage("restart after SIGTERM", () => this.#whileWriting(() => this.#restart("SIGTERM")));
+    await this.#stage("random reads", () => this.#load("`GET`", READ_MS_PER_GB, () => ["GET", anyKey()]));
     await this.#stage("backup", async () => {
       rmSync(backup, { force: true });
-      await cluster.run("backup", backup, "--url", cluster.url("a"));
+      await this.#whileWriting(() => cluster.run("backup", backup, "--url", cluster.url("a")));
       progress.backupBytes = statSync(backup).size;
     });
-    await this.#stage("replace a dead member", () => this.#replace());
+    await this.#stage("replace a dead member", () => this.#whileWriting(() => this.#replace()));
     // The disk need not hold two clusters.
     await deleteCluster();
     await this.#stage("restore", async () => {
@@ -125,6 +140,7 @@ class Run {
       [memory, disk] = [Math.max(memory, cluster.memoryBytes()), Math.max(disk, cluster.diskBytes())];
     };
     const [began, cpuBefore] = [now(), cluster.cpuSeconds()];
+    this.#longestWriteMs = undefined;
     const timer = setInterval(sample, SAMPLE_MS);
     await work().finally(() => clearInterval(timer));
     sample();
@@ -135,6 +151,7 @@ class Run {
       "most memory, MiB": Math.round(memory / 2 ** 20),
       "most disk, GB": disk / GB,
       "disk at the end, GB": cluster.diskBytes() / GB,
+      "longest write, ms": this.#longestWriteMs ?? "",
     };
     for (const name of cluster.running)
       if ((await this.#hashAt(name)) !== progress.hash) throw new Error(`${name} has other values after: ${stage}`);
@@ -145,22 +162,23 @@ class Run {
 
   /** In the order of the keys, which is the cheapest one. */
   async #fill(): Promise<void> {
-    const { keys } = this.#progress;
+    const { keys, valueBytes } = this.#progress;
+    const keysPerCommand = Math.floor(MSET_BYTES / (keyOf(0).length + valueBytes)) || 1;
     let next = 0;
     await this.#withClients(FILLERS, async (client) => {
       while (next < keys) {
-        const names = Array.from({ length: Math.min(KEYS_PER_MSET, keys - next) }, () => keyOf(next++));
-        await this.#send(client, ["MSET", ...names.flatMap((key) => [key, newValue()])]);
+        const names = Array.from({ length: Math.min(keysPerCommand, keys - next) }, () => keyOf(next++));
+        await this.#send(client, ["MSET", ...names.flatMap((key) => [key, this.#newValue()])]);
       }
     });
     this.#progress.hash = await this.#hashAt("a");
   }
 
   /** Each connection sends its next command when it has a reply. */
-  async #load(command: string, msPerMillion: number, next: () => readonly string[]): Promise<void> {
+  async #load(command: string, msPerGb: number, next: () => readonly string[]): Promise<void> {
     const latencies: number[] = [];
     const [began, cpuBefore] = [now(), this.#cluster.cpuSeconds()];
-    const end = began + (msPerMillion * this.#progress.keys) / 1e6;
+    const end = began + (msPerGb * this.#progress.keys * this.#progress.valueBytes) / GB;
     await this.#withClients(CONNECTIONS, async (client) => {
       for (let sentAt = now(); sentAt < end; sentAt = now()) {
         await this.#send(client, next());
@@ -177,6 +195,35 @@ class Run {
       "CPU µs": Math.round((1e6 * (this.#cluster.cpuSeconds() - cpuBefore)) / latencies.length),
     };
     console.error(JSON.stringify(this.#progress.loads[command]));
+  }
+
+  /** Writes through the first replica until the work ends. The checked keys keep their values. */
+  async #whileWriting(work: () => Promise<unknown>): Promise<void> {
+    const client = this.#cluster.client("a");
+    const pair = (): readonly string[] => {
+      const nth = randomInt(this.#progress.keys - 1);
+      return [keyOf(nth % this.#checkedStep === 0 ? nth + 1 : nth), this.#newValue()];
+    };
+    let isWorking = true;
+    const write = async (): Promise<void> => {
+      for (; isWorking; await pause(STEADY_PAUSE_MS)) {
+        const sentAt = now();
+        await this.#send(client, ["MSET", ...Array.from({ length: STEADY_KEYS }, pair).flat()]);
+        this.#longestWriteMs = Math.max(this.#longestWriteMs ?? 0, Math.round(now() - sentAt));
+      }
+    };
+    await Promise.all([write().finally(() => client.close()), work().finally(() => (isWorking = false))]);
+  }
+
+  #newValue(): string {
+    const { valueBytes } = this.#progress;
+    const from = randomInt(LETTERS.length - valueBytes);
+    return LETTERS.slice(from, from + valueBytes);
+  }
+
+  /** The distance between two checked keys. */
+  get #checkedStep(): number {
+    return Math.floor(this.#progress.keys / CHECKED_KEYS);
   }
 
   async #restart(signal: NodeJS.Signals): Promise<void> {
@@ -201,7 +248,7 @@ class Run {
   async #hashAt(name: string): Promise<string> {
     const { keys } = this.#progress;
     const client = this.#cluster.client(name);
-    const names = Array.from({ length: CHECKED_KEYS }, (_, nth) => keyOf(Math.floor((nth * keys) / CHECKED_KEYS)));
+    const names = Array.from({ length: CHECKED_KEYS }, (_, nth) => keyOf(nth * this.#checkedStep));
     const [count, values] = [await this.#send(client, ["DBSIZE"]), await this.#send(client, ["MGET", ...names])];
     client.close();
     if (count !== keys || (values as readonly Reply[]).includes(null))
@@ -221,7 +268,7 @@ class Run {
       const reply = await client.run(words);
       if (reply === null || typeof reply !== "object" || Array.isArray(reply)) return reply as Reply;
       this.#cluster.checkRunning();
-      if (reply instanceof RespError && !/^(TRYAGAIN|UNKNOWN|UNCERTAIN)/.test(reply.message))
+      if (reply instanceof RespError && !/^(TRYAGAIN|INDETERMINATE) /.test(reply.message))
         throw new Error(`${words[0]} failed: ${reply.message}`);
       console.error(`${words[0]} is repeated after ${JSON.stringify(reply)}`);
     }
