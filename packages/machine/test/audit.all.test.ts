@@ -196,7 +196,7 @@ describe("the audit log", () => {
       "bob client 0 SET p:2 NOPERM",
       "bob script 0 SET p:3 ERR",
     ]);
-    expect(["admin", "keys", "refused"].flatMap((trail) => linesOf(driver, trail)).join()).not.toMatch(
+    expect(["admin", "keys", "refused", "flushes"].flatMap((trail) => linesOf(driver, trail)).join()).not.toMatch(
       /SECRET|scrypt|5ec4e7/,
     );
   });
@@ -255,15 +255,22 @@ describe("the audit log", () => {
   });
 });
 
-it("the trail admin records each flush and each SWAPDB without a rule, except those of a tenant", () => {
+it("the trail flushes records each flush and each SWAPDB without a rule, except those of a tenant", () => {
   const driver = withUsers();
   runAs(driver, "root", "TENANT.SET shop", "USER.SET clerk +@all TENANT shop");
-  const before = summaries(driver, "admin").length;
   runAs(driver, "clerk", "FLUSHALL");
   runAs(driver, "ann", "FLUSHALL", "KEYS *", "SWAPDB 0 1", `EVAL "return redis.call('FLUSHDB')" 0`, "FLUSHALL x");
-  expect(summaries(driver, "admin").slice(before)).toEqual([
+  expect(summaries(driver, "flushes")).toEqual([
     "ann client 0 FLUSHALL ok",
     "ann client 0 SWAPDB 0 1 ok",
     "ann script 0 FLUSHDB ok",
   ]);
+});
+
+it("a user that may flush displaces no entry of administration", () => {
+  const driver = withUsers({ config: { auditTrailBytesMax: 30 * 256 } });
+  const admin = linesOf(driver, "admin");
+  runAs(driver, "ann", `EVAL "for _ = 1, 100 do redis.call('FLUSHDB') end" 0`);
+  expect(linesOf(driver, "admin")).toEqual(admin);
+  expect(driver.machine.stats.audit.flushes).toEqual({ first: 71, last: 100 });
 });

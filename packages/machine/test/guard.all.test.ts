@@ -510,7 +510,7 @@ describe("the audit log", () => {
       const own = ["SET a 1", "STEPS.SET 0"].map((line) => encoded(splitLine(line), { user: "eve" }));
       driver.apply([...signed.map(encodeCommand), ...own], driver.time - lie);
       driver.apply([]);
-      return ["admin", "keys", "refused"].flatMap((trail) => entries(driver, trail));
+      return ["admin", "keys", "refused", "flushes"].flatMap((trail) => entries(driver, trail));
     });
     expect(honest!.map(({ via }) => via).join()).toBe("cluster,cluster,cluster,cluster,client,client,timer,client");
     expect(forged).toEqual(honest);

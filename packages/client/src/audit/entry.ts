@@ -1,6 +1,6 @@
 // An entry of the audit log. docs/audit.md explains the fields.
 
-export type Trail = "admin" | "keys" | "refused";
+export type Trail = "admin" | "keys" | "refused" | "flushes";
 
 export interface AuditEntry {
   readonly trail: Trail;

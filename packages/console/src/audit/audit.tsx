@@ -13,6 +13,7 @@ const TRAILS: Readonly<Record<Trail, readonly [en: string, zh: string]>> = {
   admin: ["Administration", "管理"],
   keys: ["Keys", "键"],
   refused: ["Refused", "被拒绝"],
+  flushes: ["Flushes", "清空"],
 };
 
 const VIA_IN_CHINESE: Readonly<Record<AuditEntry["via"], string>> = {

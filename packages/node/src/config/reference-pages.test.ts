@@ -66,7 +66,12 @@ describe("docs/reference/metrics.md", () => {
         sessions: 0,
         derivedIndexes: { count: 0, bytes: 0 },
         scripts: 0,
-        audit: { admin: { first: 1, last: 0 }, keys: { first: 1, last: 0 }, refused: { first: 1, last: 0 } },
+        audit: {
+          admin: { first: 1, last: 0 },
+          keys: { first: 1, last: 0 },
+          refused: { first: 1, last: 0 },
+          flushes: { first: 1, last: 0 },
+        },
         polls: { panels: 0, open: 0, ended: { approved: 0 } },
         tenants: [{ name: "shop", keys: 1, bytes: 66 }],
         suspended: 0,

@@ -91,6 +91,7 @@ it("an export verifies offline, and not with a changed, removed, added or reorde
     { trail: "admin", entries: lines.length - 6, trimmed: 0 },
     { trail: "keys", entries: 2, trimmed: 0 },
     { trail: "refused", entries: 4, trimmed: 0 },
+    { trail: "flushes", entries: 0, trimmed: 0 },
   ]);
   const renumbered = (all: readonly string[]): string[] => {
     const counts: Record<string, number> = {};

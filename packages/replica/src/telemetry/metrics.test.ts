@@ -51,7 +51,12 @@ function metrics() {
       suspended: 0,
       isUpgrading: false,
       isOpenBesideUsers: false,
-      audit: { admin: { first: 1, last: 2 }, keys: { first: 4, last: 9 }, refused: { first: 1, last: 0 } },
+      audit: {
+        admin: { first: 1, last: 2 },
+        keys: { first: 4, last: 9 },
+        refused: { first: 1, last: 0 },
+        flushes: { first: 1, last: 0 },
+      },
     }),
     transport: facts,
     directory: DIRECTORY,

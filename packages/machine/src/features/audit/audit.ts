@@ -1,4 +1,4 @@
-// Records administration, changes of members and changes of chosen keys. docs/audit.md specifies the entries.
+// Records administration, flushes, changes of members and changes of chosen keys. docs/audit.md specifies the entries.
 //
 // The entry of a change is written with that change, so both are undone together. A refusal outlives its command: it waits in
 // memory for the end of the commit.
@@ -17,7 +17,7 @@ import { presentObservers, type Roster } from "../../cluster/members.ts";
 import type { KernelContext, TableEntry, Watcher } from "../../run/kernel-context.ts";
 import type { Via } from "../../run/task.ts";
 import { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./attempts.ts";
-import { isAdministration, isOfReplicas, isRecorded, shownArguments } from "./audited-commands.ts";
+import { isAdministration, isOfReplicas, shownArguments, trailOf } from "./audited-commands.ts";
 import { type AuditRule, compileRules, type KeyTest, packRules, RULES_KEY, unpackRules } from "./rules.ts";
 import { shownWord, shownWords } from "./shown-words.ts";
 import { AUDIT, append } from "./trails.ts";
@@ -75,11 +75,12 @@ export class Audit implements Watcher {
   succeeded(command: TableEntry, words: Arguments): void {
     // Nearly all commands end here.
     if (command.family !== "panel" && !command.flags.includes("admin") && !command.flags.includes("dangerous")) return;
-    if (!isRecorded(command, this.#context)) return;
+    const trail = trailOf(command, this.#context);
+    if (trail === undefined) return;
     const { database } = this.#context.meta;
     append(
       this.#context,
-      "admin",
+      trail,
       this.#fields(this.#cause, database, command.name, shownArguments(command, words), "ok"),
     );
   }

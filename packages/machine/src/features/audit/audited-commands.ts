@@ -4,6 +4,7 @@ import type { Arguments } from "../../base/command.ts";
 import { isTenant } from "../../base/database-names.ts";
 import type { BuiltInCommand, KernelContext, TableEntry } from "../../run/kernel-context.ts";
 import { userChanges } from "../users/commands.ts";
+import type { Trail } from "./trails.ts";
 
 /** Servers report with this command what they have refused. */
 export const REPORT_REFUSAL = "AUDIT.REFUSED";
@@ -35,13 +36,14 @@ function withoutSecrets(name: string, args: Arguments): Arguments {
 const isFlush = ({ flags }: BuiltInCommand): boolean =>
   flags.includes("dangerous") && flags.includes("write") && !flags.includes("changes-no-keys");
 
-/** A panel with permissions changes its voters by its own vote, so that counts as administration too. */
-export function isRecorded(command: TableEntry, context: KernelContext): boolean {
-  if (isAdministration(command)) return !isOfReplicas(command);
-  // A tenant flushes only its own keys, and must not push the entries of administrators out of the trail.
-  if (isFlush(command)) return !isTenant(context.meta.database);
-  if (command.family !== "panel" || !command.flags.includes("write")) return false;
-  return context.authority.kind === "panel" && context.authority.rules.length > 0;
+/** The trail that records the command, if any. A flush needs no administrator, so it must not displace entries of `admin`. */
+export function trailOf(command: TableEntry, context: KernelContext): Trail | undefined {
+  if (isAdministration(command)) return isOfReplicas(command) ? undefined : "admin";
+  // A tenant flushes only its own keys, and must not displace the entries of other users.
+  if (isFlush(command)) return isTenant(context.meta.database) ? undefined : "flushes";
+  if (command.family !== "panel" || !command.flags.includes("write")) return undefined;
+  // A panel with permissions changes its voters by its own vote, so that counts as administration too.
+  return context.authority.kind === "panel" && context.authority.rules.length > 0 ? "admin" : undefined;
 }
 
 /** The arguments of a service can be values. */

@@ -18,7 +18,7 @@ import { shownWord } from "./shown-words.ts";
 import { AUDIT, boundsOf, headOf, readEntry, TRAILS } from "./trails.ts";
 
 const WORDS = {
-  auditTrail: "ERR unknown trail; use admin, keys or refused",
+  auditTrail: "ERR unknown trail; use admin, keys, refused or flushes",
   auditRules: "ERR the audit log has at most {0} rules of {1} bytes each; remove one, or use a shorter pattern",
   auditText: "ERR the text to find has more than {0} bytes; use a shorter one",
 } as const;
@@ -136,7 +136,7 @@ export const auditCommands: BuiltInFamily = {
       arity: -3,
       summary:
         "Returns the next cursor, and entries as JSON from the number `cursor` on. 0 stands for the beginning, and in the reply for the end. `REV` begins with the newest entry. `MATCH` selects entries that contain a text, in any case. One call looks at up to 1,000 entries, so a page can be empty before the end.",
-      syntax: "AUDIT.READ <admin | keys | refused> cursor [REV] [COUNT count] [MATCH text]",
+      syntax: "AUDIT.READ <admin | keys | refused | flushes> cursor [REV] [COUNT count] [MATCH text]",
       examples: [ADD, { run: "AUDIT.READ admin 0 REV MATCH user.set", reply: "1) (integer) 0\n2) (empty array)" }],
       run: read,
     },

@@ -1,4 +1,4 @@
-// The three hash chains of the audit log. Each keeps its newest entries, so that entries of one kind never displace another kind.
+// The four hash chains of the audit log. Each keeps its newest entries, so that entries of one kind never displace another kind.
 //
 //   t trail            the first and the last number, the weight of these entries, and the hash before the first one
 //   e trail number     the hash after the entry, and the entry
@@ -12,7 +12,7 @@ import type { RecordKind } from "../../run/module.ts";
 
 export const AUDIT: RecordKind = { name: "audit" };
 
-export const TRAILS = ["admin", "keys", "refused"] as const;
+export const TRAILS = ["admin", "keys", "refused", "flushes"] as const;
 export type Trail = (typeof TRAILS)[number];
 
 /** A short entry counts so much. So a new entry displaces only a few old ones. */
@@ -74,9 +74,9 @@ export function append(context: KernelContext, trail: Trail, fields: object): vo
 export type AuditStats = Readonly<Record<Trail, Pick<Bounds, "first" | "last">>>;
 
 export function auditStats(context: KernelContext): AuditStats {
-  const [admin, keys, refused] = TRAILS.map((trail) => {
+  const [admin, keys, refused, flushes] = TRAILS.map((trail) => {
     const { first, last } = boundsOf(context, trail);
     return { first, last };
   });
-  return { admin: admin!, keys: keys!, refused: refused! };
+  return { admin: admin!, keys: keys!, refused: refused!, flushes: flushes! };
 }
