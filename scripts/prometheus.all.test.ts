@@ -9,6 +9,7 @@ import { expect, it } from "vitest";
 import { stringify } from "yaml";
 
 const RULES = fileURLToPath(new URL("../monitoring/alerts.yml", import.meta.url));
+/** The nightly workflow runs the size `long`. */
 const LOAD_SECONDS = scaled({ small: 35, all: 35, long: 600 });
 const WRITES = 200;
 const POLL = { timeout: 120_000, interval: 500 };
@@ -37,19 +38,19 @@ async function startPrometheus(targets: readonly string[]): Promise<(query: stri
 }
 
 it.skipIf(spawnSync("prometheus", ["--version"]).status !== 0)(
-  "a critical alert fires without a quorum and without any replica, but not under load",
-  { timeout: 300_000 + 2000 * LOAD_SECONDS },
+  "a critical alert fires without a quorum and without any replica, and no alert fires under load",
+  { timeout: 300_000 + 1000 * LOAD_SECONDS },
   async () => {
     const cluster = await startProcessCluster({ replicas: 3 });
     const query = await startPrometheus([0, 1, 2].map((index) => `127.0.0.1:${cluster.httpPort(index)}`));
     await expect.poll(() => query("quorate_server_ready == 1"), POLL).toHaveLength(3);
 
     const clients = await Promise.all([0, 1, 2].map((index) => RespClient.connect(cluster.redisPort(index))));
-    for (let second = 0; second < LOAD_SECONDS; second++) {
+    for (const end = performance.now() + 1000 * LOAD_SECONDS; performance.now() < end; ) {
       for (const client of clients) for (let key = 0; key < WRITES; key++) client.send(["INCR", `key ${key}`]);
       await Promise.all([...clients.map((client) => client.replies(WRITES)), pause(1000)]);
     }
-    expect(await query('max_over_time(ALERTS{severity="critical", alertstate="firing"}[1h])')).toEqual([]);
+    expect(await query('max_over_time(ALERTS{alertstate="firing"}[1h])')).toEqual([]);
     expect(await query('ALERTS{alertname="QuorateNoQuorum"}')).toEqual([]);
 
     await Promise.all([cluster.kill(1), cluster.kill(2)]);
