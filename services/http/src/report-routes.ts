@@ -93,8 +93,9 @@ export async function getBackup(exchange: Exchange): Promise<void> {
     exchange.beginStream("application/octet-stream");
     for (const bytes of backup.bytes) {
       if (response.destroyed || isClosing()) return void response.destroy();
-      if (response.write(bytes)) await setImmediate();
-      else await drainedOrClosed(response);
+      if (!response.write(bytes)) await drainedOrClosed(response);
+      // If the kernel takes the bytes at once, the socket drains in the same iteration of the event loop.
+      await setImmediate();
     }
     response.end();
   } finally {

@@ -27,3 +27,19 @@ it.each([
   });
   expect((await fetch("/v1/backup", { headers })).status).toBe(status);
 });
+
+it("the event loop runs between two pieces of a backup, even if the socket takes each piece at once", async () => {
+  const { fetch, replica } = await openServer();
+  const hasRun: boolean[] = [];
+  function* bytes(): Generator<Uint8Array> {
+    for (let piece = 0; piece < 8; piece++) {
+      let isNextIteration = false;
+      setImmediate(() => (isNextIteration = true));
+      yield new Uint8Array(64 * 1024);
+      hasRun.push(isNextIteration);
+    }
+  }
+  vi.spyOn(replica, "backup").mockReturnValue({ index: 0, bytes: bytes(), close: () => undefined });
+  expect((await fetch("/v1/backup")).status).toBe(200);
+  expect(hasRun).toEqual(Array(8).fill(true));
+});
