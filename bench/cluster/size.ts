@@ -5,7 +5,7 @@ import { createHash, randomBytes, randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { StatusReport } from "@quorate/client/api";
-import { endScope, freePorts, pause, temporaryDirectory } from "@quorate/test-kit";
+import { beginScope, endScope, freePorts, pause, temporaryDirectory } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { now } from "./load/clock.ts";
@@ -50,6 +50,7 @@ export async function benchSize(size: Size, kept = process.env["BENCH_DIR"]): Pr
   const { keys, valueBytes } = size;
   if (keys < 2 * CHECKED_KEYS || valueBytes > MSET_BYTES)
     throw new Error(`use at least ${2 * CHECKED_KEYS} keys, and values of at most ${MSET_BYTES} bytes`);
+  beginScope();
   try {
     const directory = kept ?? temporaryDirectory("size");
     mkdirSync(directory, { recursive: true });
@@ -180,10 +181,11 @@ class Run {
     const [began, cpuBefore] = [now(), this.#cluster.cpuSeconds()];
     const end = began + (msPerGb * this.#progress.keys * this.#progress.valueBytes) / GB;
     await this.#withClients(CONNECTIONS, async (client) => {
-      for (let sentAt = now(); sentAt < end; sentAt = now()) {
+      do {
+        const sentAt = now();
         await this.#send(client, next());
         latencies.push(now() - sentAt);
-      }
+      } while (now() < end);
     });
     latencies.sort((a, b) => a - b);
     this.#progress.loads[command] = {

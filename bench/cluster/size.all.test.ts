@@ -1,0 +1,10 @@
+import { temporaryDirectory } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { benchSize } from "./size.ts";
+
+it("the benchmark of sizes passes all stages, and a second run in its folder repeats none", async () => {
+  const [size, directory] = [{ keys: 2000, valueBytes: 500 }, temporaryDirectory("size")];
+  const findings = await benchSize(size, directory);
+  expect(findings.tables["stages"]).toHaveLength(8);
+  expect(await benchSize(size, directory)).toEqual(findings);
+});
