@@ -1,14 +1,18 @@
 // Keeps decoded users by name. A user with many rules takes 100 kB, so the number of users alone does not bound the memory.
+//
+// No budget counts a miss, which can take a millisecond. So all users of a cluster must fit into the cache together.
 import { ByteMap } from "../base/byte-map.ts";
 import type { User } from "./user.ts";
 
-/** Enough for all users of a cluster, if each has a few rules. */
-const BYTES_MAX = 4 * 1024 * 1024;
+/** The limit for `memoryOf` of all users together. */
+export const USERS_BYTES_MAX: number = 4 * 1024 * 1024;
+/** The rest is for outdated entries. Otherwise each change of a user could empty the cache. */
+const BYTES_MAX = 1.25 * USERS_BYTES_MAX;
 const USER_BYTES = 1024;
 /** A rule is a string, and its compiled form an object. */
 const RULE_BYTES = 192;
 
-function memoryOf(user: User | undefined): number {
+export function memoryOf(user: User | undefined): number {
   const rules = user?.selectors.flatMap(({ channels, commands, keys }) => [...commands, ...keys, ...channels]) ?? [];
   return rules.reduce((bytes, rule) => bytes + RULE_BYTES + 2 * rule.length, USER_BYTES);
 }

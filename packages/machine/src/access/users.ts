@@ -4,6 +4,7 @@
 // Invariants: secrets are stored as hashes only, a token belongs to one user, and if there are users, at least one of
 // them can sign in and administer users.
 
+import { accessErrors } from "../base/access-errors.ts";
 import { type ByteString, copyOf, utf8 } from "../base/byte-string.ts";
 import { endOf } from "../base/layout.ts";
 import { packList, Unpacker, varint } from "../base/packing.ts";
@@ -12,7 +13,7 @@ import { Permissions } from "./permissions.ts";
 import { DROPPED, OPERATOR } from "./principals.ts";
 import { NOTHING, rulesOf, selectorOf } from "./rules.ts";
 import type { User } from "./user.ts";
-import { UserCache } from "./user-cache.ts";
+import { memoryOf, USERS_BYTES_MAX, UserCache } from "./user-cache.ts";
 import { CLOSED, DEFAULT_USER } from "./user-rules.ts";
 
 export interface StoredUser extends User {
@@ -26,6 +27,7 @@ const NAMES = "an";
 const TOKENS = "at";
 const REVISION = "ar";
 const REVOKED = "av";
+const MEMORY = "az";
 const NAMES_END = endOf(NAMES);
 
 const NO_PERMISSIONS = new Permissions({ ...CLOSED, name: DROPPED, stepsMax: 0, tenant: 0 });
@@ -158,6 +160,7 @@ export class Users {
 
   write(user: StoredUser): void {
     const before = this.#peek(user.name);
+    this.#addMemory(memoryOf(user) - (before === undefined ? 0 : memoryOf(before)));
     if (before !== undefined && hasLostSecret(before, user)) this.revoke(user.name);
     this.#forgetTokens(user.name);
     for (const hash of user.tokens) this.#batch.put(TOKENS + hash, user.name);
@@ -166,10 +169,18 @@ export class Users {
   }
 
   remove(name: ByteString): void {
+    this.#addMemory(-memoryOf(this.#peek(name)));
     this.#forgetTokens(name);
     this.#batch.delete(NAMES + name);
     if (this.revokedAt(name) > 0) this.#batch.delete(REVOKED + name);
     this.#changed();
+  }
+
+  #addMemory(bytes: number): void {
+    if (bytes === 0) return;
+    const total = new Unpacker(this.#batch.peek(MEMORY) ?? varint(0)).varint() + bytes;
+    if (total > USERS_BYTES_MAX) throw accessErrors.usersTooLarge(USERS_BYTES_MAX);
+    this.#batch.put(MEMORY, varint(total));
   }
 
   #forgetTokens(name: ByteString): void {

@@ -28,6 +28,7 @@ const WORDS = {
     "ERR the user '{0}' owns {1}, on which others may rely; add CASCADE to remove them too, or disable the user with OFF",
   tooManyRules: "ERR a user has at most {0} rules and {1} selectors; use wider patterns, or categories",
   patternsTooLong: "ERR the patterns of a user have at most {0} bytes together; use shorter or wider ones",
+  usersTooLarge: "ERR all users and their rules may take {0} bytes of memory; remove users, or use fewer rules",
   globsTooLong:
     "ERR the patterns of a user with a wildcard before their end have at most {0} bytes together; use prefixes such as ~app:*",
 

@@ -67,7 +67,7 @@ it("the full caches, the largest commit and a query during it fit into the small
 
   const rules = times(500, (at) => `~${String(at).padEnd(60, "k")}`);
   must(["USER.SET", "root", "HASH", "scrypt$1", "+@all"]);
-  for (const name of times(300, (at) => `user${at}`)) {
+  for (const name of times(26, (at) => `user${at}`)) {
     driver.user = "root";
     must(["USER.SET", name, "+@all", "resetkeys", "~k", ...rules]);
     driver.user = name;
