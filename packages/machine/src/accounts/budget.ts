@@ -295,6 +295,11 @@ export class Budget implements Meter {
     return stepsGranted - steps - (passive === undefined ? 0 : passive.steps - passive.extraSteps);
   }
 
+  /** Size of the records that the commands of this commit have written, including stored commands. */
+  get usedBytes(): number {
+    return this.#unit.commitBudget.usedBytes;
+  }
+
   /** Size of the records that the commands of this commit have written, up to what commands that are not large can write. */
   get writtenBytes(): number {
     return Math.min(this.#unit.commitBudget.usedBytes, OVERDRAFT * this.#config.writtenBytesPerCommit);

@@ -108,6 +108,11 @@ const REMOVAL_SHARE = 1 / 4;
  */
 const PASSIVE_STEPS_SHARE = 1 / 2;
 const PASSIVE_BYTES_SHARE = 1 / 4;
+/**
+ * As those, of the memory of a command. The shares of 16 captures are 3.4 times as much, and their output is a second copy. Both must
+ * fit beside the records of the command.
+ */
+const PASSIVE_MEMORY_SHARE = 1 / 20;
 /** If the change captures of a tenant have used up their steps, each has these, and 1/n of the steps that the command has used. */
 const PASSIVE_STEPS_MIN = 64;
 const OVERFLOW_STEPS = 100;
@@ -126,6 +131,8 @@ export class DerivedIndexes {
   transaction = 0;
   /** The sum of these results in this process, without work that was undone. Only a difference is the same on all replicas. */
   steps = 0;
+  /** The size of all change records of this process, also of undone ones. Only a difference is the same on all replicas. */
+  changeRecordBytes = 0;
   #changeRecords = new Map<number, ChangeRecord[]>();
   /** For each change record, the list that contains it. */
   readonly #changeRecordOrder: ChangeRecord[][] = [];
@@ -212,6 +219,7 @@ export class DerivedIndexes {
     for (const word of words) bytes += word.length + CHANGE_RECORD_WORD_BYTES;
     budget.write(bytes);
     budget.step(words.length >>> 1);
+    this.changeRecordBytes += bytes;
     if (budget.countsGrowth) budget.grownBytes += bytes;
     let changeRecords = this.#changeRecords.get(id);
     if (changeRecords === undefined) this.#changeRecords.set(id, (changeRecords = []));
@@ -364,7 +372,11 @@ export class DerivedIndexes {
     let steps = ((PASSIVE_STEPS_SHARE * stepLimits.ofCluster(NO_MEMBER)) / rank - used.steps) / 2;
     if (budget.isInCommand && tenants.capturesReadyAt > meta.time)
       steps = Math.min(steps, PASSIVE_STEPS_MIN + budget.ownSteps / rank - used.steps);
-    const bytes = ((PASSIVE_BYTES_SHARE * config.recordBytesPerCommand) / rank - used.bytes) / 2;
+    const share = Math.min(
+      PASSIVE_BYTES_SHARE * config.recordBytesPerCommand,
+      PASSIVE_MEMORY_SHARE * config.allocatedBytesPerCommand,
+    );
+    const bytes = (share / rank - used.bytes) / 2;
     return { steps: Math.max(0, Math.floor(steps)), bytes: Math.floor(bytes) };
   }
 

@@ -49,21 +49,23 @@ export function runHook(context: KernelContext, module: BuiltInModule, hook: Hoo
 
 /**
  * Runs the work that derived indexes have scheduled. The index that has waited longest comes first. The last turn can exceed
- * `stepsMax`.
+ * `stepsMax`. The commit keeps the written records in memory, so their size ends the work too.
  */
 export function* continueDerivedIndexes(context: KernelContext, stepsMax: number): Steps {
-  const { commands, derivedIndexes, time } = context;
+  const { budget, commands, config, derivedIndexes, time } = context;
   const due = context.databases
     .derivedIndexesWhere((each) => isDue(each, time))
     .sort((one, other) => one.dueAt - other.dueAt);
   const end = derivedIndexes.steps + stepsMax;
+  const writtenBytes = (): number => budget.usedBytes + derivedIndexes.changeRecordBytes;
+  const bytesEnd = writtenBytes() + config.writtenBytesPerCommit;
   for (const { database, id, type } of due) {
     const takeDue = (): DerivedIndex | undefined => context.databases.visit(database, () => derivedIndexes.takeDue(id));
     for (let derivedIndex = takeDue(); derivedIndex !== undefined; derivedIndex = takeDue()) {
       const [taken, module, left] = [
         derivedIndex,
         moduleOfDerivedIndex(commands, derivedIndex),
-        end - derivedIndexes.steps,
+        Math.min(end - derivedIndexes.steps, derivedIndexes.stepsPerCommit),
       ];
       run(context, SUBJECTS.derivedIndex(id), {
         kind: type === "all" ? CAPTURE : "derived-index",
@@ -76,7 +78,7 @@ export function* continueDerivedIndexes(context: KernelContext, stepsMax: number
         },
       });
       yield;
-      if (derivedIndexes.steps >= end) return;
+      if (derivedIndexes.steps >= end || writtenBytes() >= bytesEnd) return;
     }
   }
 }

@@ -87,6 +87,13 @@ it("the full caches, the largest commit and a query during it fit into the small
   driver.paused = () => void (++steps === commands.length && driver.query(["runaway.hoard"]));
   const [largest, later] = driver.commit(commands).slice(-2);
   expect([printReply(largest!), later]).toEqual(["(nil)", POSTPONED]);
+  // Feeds copy the records of the large command when the commit ends.
+  for (let at = 0; at < 16; at++) must(["FEED.CREATE", `feed${at}`, "PREFIX", "copied", "MAXBYTES", "1000000000"]);
+  let peak = 0;
+  driver.paused = () => {
+    if (process.memoryUsage().heapUsed > peak + 16 * MIB) peak = Math.max(peak, liveBytes());
+  };
+  expect(printReply(driver.commit([...replies, write("copied", 170)]).at(-1)!)).toBe("(nil)");
   expect(peaks).toHaveLength(3);
-  expect(Math.max(...peaks)).toBeLessThan(heapBytes - OTHER_BYTES);
+  expect(Math.max(...peaks, peak - before)).toBeLessThan(heapBytes - OTHER_BYTES);
 }, 300_000);
