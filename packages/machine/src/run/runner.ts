@@ -166,6 +166,8 @@ export class Runner implements Executor {
   #work: Work;
   #outermost: Work;
   #units = 0;
+  /** The running background unit may call commands until the counts of the process have reached one of these. */
+  #callsEnd = { steps: 0, changeRecordBytes: 0 };
   #chainDigest = "";
   #ordinal = 0;
   /** Of nested commands. */
@@ -339,6 +341,11 @@ export class Runner implements Executor {
     this.#random = undefined;
     this.workKind = work.command?.entry?.name ?? work.kind;
     if (work.budgetClass === "query") return;
+    if (work.budgetClass === "background")
+      this.#callsEnd = {
+        steps: this.budget.stepsUsed + BACKGROUND_LIMIT.steps,
+        changeRecordBytes: this.derivedIndexes.changeRecordBytes + this.config.writtenBytesPerCommit,
+      };
     this.derivedIndexes.transaction++;
     this.#observer.begun?.(this.workName, this.workKind);
   }
@@ -505,8 +512,14 @@ export class Runner implements Executor {
     return reply;
   }
 
-  /** Clients choose the data and the functions that such a command meets. So it is a unit with its own limits. */
+  /**
+   * Clients choose the data and the functions that such a command meets. So it is a unit with its own limits. They also choose the
+   * change captures, which multiply its writes. So the commands of one background unit have a common limit too.
+   */
   #callFromBackground(words: readonly ByteString[], found: TableEntry | undefined): Reply {
+    const { changeRecordBytes, steps } = this.#callsEnd;
+    if (this.budget.stepsUsed >= steps || this.derivedIndexes.changeRecordBytes >= changeRecordBytes)
+      return errors.tooMuchInnerWork.reply();
     const work = this.#work;
     const limit = this.stepLimits.ofCommand(work.user, this.#outermost.payer ?? NO_MEMBER, found?.stepsMax);
     const { database } = this.meta;

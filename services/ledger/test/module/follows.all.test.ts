@@ -48,6 +48,17 @@ it("a block loses the entries of a user whose key patterns need too many steps, 
   expect([first, second].map((stream) => ledger.cli(`XLEN ${stream}`))).toEqual(["(integer) 1", "(integer) 0"]);
 });
 
+it("the entries of a block, which feeds multiply, stay near the bytes of a commit", () => {
+  const ledger = new LedgerDriver({}, { config: { writtenBytesPerCommit: 50_000 } });
+  const streams = Array.from({ length: 16 }, (_, at) => `s${at}`.padEnd(1000, "s"));
+  for (const [at, stream] of streams.entries()) {
+    ledger.cli(`FEED.CREATE feed${at} PREFIX s`);
+    ledger.cli(`ETH.FOLLOW ${LOGGER} * ${stream}`);
+  }
+  expect(emit(ledger, streams[0]!)).toBe("(integer) 1");
+  expect(ledger.cli(`XLEN ${streams.at(-1)}`)).toBe("(integer) 0");
+});
+
 it("a follow without a user writes nothing in a guarded cluster", () => {
   const cluster = clusterOf(4, 1);
   const open = new LedgerDriver({}, { cluster });
