@@ -109,8 +109,8 @@ const REMOVAL_SHARE = 1 / 4;
 const PASSIVE_STEPS_SHARE = 1 / 2;
 const PASSIVE_BYTES_SHARE = 1 / 4;
 /**
- * As those, of the memory of a command. The shares of 16 captures are 3.4 times as much, and their output is a second copy. Both must
- * fit beside the records of the command.
+ * As those, of the memory of a command. The shares of 16 captures are 3.4 times as much, and their output is a
+ * second copy. Both must fit beside the records of the command.
  */
 const PASSIVE_MEMORY_SHARE = 1 / 20;
 /** If the change captures of a tenant have used up their steps, each has these, and 1/n of the steps that the command has used. */
@@ -131,7 +131,7 @@ export class DerivedIndexes {
   transaction = 0;
   /** The sum of these results in this process, without work that was undone. Only a difference is the same on all replicas. */
   steps = 0;
-  /** The size of all change records of this process, also of undone ones. Only a difference is the same on all replicas. */
+  /** The size of all change records so far, also of undone ones. Only a difference is the same on all replicas. */
   changeRecordBytes = 0;
   #changeRecords = new Map<number, ChangeRecord[]>();
   /** For each change record, the list that contains it. */

@@ -513,8 +513,9 @@ export class Runner implements Executor {
   }
 
   /**
-   * Clients choose the data and the functions that such a command meets. So it is a unit with its own limits. They also choose the
-   * change captures, which multiply its writes. So the commands of one background unit have a common limit too.
+   * Clients choose the data and the functions that such a command meets. So it is a unit with its own limits. They
+   * also choose the change captures, which multiply its writes. So the commands of one background unit have a common
+   * limit too.
    */
   #callFromBackground(words: readonly ByteString[], found: TableEntry | undefined): Reply {
     const { changeRecordBytes, steps } = this.#callsEnd;
