@@ -109,8 +109,8 @@ const REMOVAL_SHARE = 1 / 4;
 const PASSIVE_STEPS_SHARE = 1 / 2;
 const PASSIVE_BYTES_SHARE = 1 / 4;
 /**
- * As those, of the memory of a command. The shares of 16 captures are 3.4 times as much, and their output is a
- * second copy. Both must fit beside the records of the command.
+ * The first passive capture also gets at most this share of the memory of a command. The shares of 16 captures add up to 3.4 times
+ * as much, and their output is a second copy. Both must fit beside the records of the command.
  */
 const PASSIVE_MEMORY_SHARE = 1 / 20;
 /** If the change captures of a tenant have used up their steps, each has these, and 1/n of the steps that the command has used. */

@@ -519,7 +519,9 @@ export class Runner implements Executor {
    */
   #callFromBackground(words: readonly ByteString[], found: TableEntry | undefined): Reply {
     const { changeRecordBytes, steps } = this.#callsEnd;
-    if (this.budget.stepsUsed >= steps || this.derivedIndexes.changeRecordBytes >= changeRecordBytes)
+    // Otherwise the end belongs to an earlier unit, and the queries of this replica have counted since then.
+    const hasEnd = this.#units > 0 && this.#outermost.budgetClass === "background";
+    if (hasEnd && (this.budget.stepsUsed >= steps || this.derivedIndexes.changeRecordBytes >= changeRecordBytes))
       return errors.tooMuchInnerWork.reply();
     const work = this.#work;
     const limit = this.stepLimits.ofCommand(work.user, this.#outermost.payer ?? NO_MEMBER, found?.stepsMax);
