@@ -2,28 +2,54 @@
 import { setTimeout } from "node:timers/promises";
 import { fieldIn, itemsIn, numberIn } from "../replies.ts";
 import type { DeleteMessage, Int64, PutMessage, TxnMessage } from "../wire/messages.ts";
-import { etcdError } from "../wire/status.ts";
+import { etcdError, Status } from "../wire/status.ts";
 import { addTxnWords, deleteResponse, deleteWords, putResponse, putWords, txnResponse } from "./commands.ts";
 import { type Context, type Handler, withRequest } from "./handler.ts";
 import { range, rangeStream } from "./ranges.ts";
+import { readInSlices } from "./slices.ts";
 
 /** While a call waits for the steps of a compaction or a deletion. */
 const POLL_MS = 100;
 /** Memory of a word of a transaction besides its bytes, with its share of the decoded request. */
 const WORD_BYTES = 256;
 
-/** The response needs the number of keys. A large deletion has it only after its last step. */
-async function deleteRange(request: DeleteMessage, { call, caller, server }: Context): Promise<object> {
+async function deleteRange(request: DeleteMessage, context: Context): Promise<object> {
+  const { caller, server } = context;
   const reply = await caller.run(["ETCD.DELETE", ...deleteWords(request), ...(request.prevKv ? [] : ["LAZY"])]);
-  let [revision, deleted] = itemsIn(reply);
-  for (let ms = 10; deleted?.kind === "null"; ms = Math.min(POLL_MS, 2 * ms)) {
+  const [revision, deleted] = itemsIn(reply);
+  const response = deleteResponse(reply, server.header);
+  if (deleted?.kind !== "null") return response;
+  return { ...response, deleted: await countDeleted(request, numberIn(revision), context) };
+}
+
+/**
+ * A large deletion has removed the keys that its range had in the revision before. To count them is much faster than to write their
+ * events. That read fails if the user may only write, or after a compaction; then the number comes from the last step of the deletion.
+ */
+async function countDeleted({ key, rangeEnd }: DeleteMessage, revision: number, context: Context): Promise<number> {
+  const { call, caller } = context;
+  const before = {
+    key,
+    rangeEnd,
+    revision: revision - 1,
+    countOnly: true,
+    keysOnly: false,
+    limit: 0,
+    serializable: true,
+  };
+  try {
+    return (await readInSlices(before, context, () => {})).count;
+  } catch (error) {
+    if (!(error instanceof Status)) throw error;
+  }
+  for (let ms = 10; ; ms = Math.min(POLL_MS, 2 * ms)) {
     await call.unlessOver(setTimeout(ms));
     // The deletion was applied. An error of this read must not say otherwise.
-    deleted = await caller.run(["ETCD.DELETED", numberIn(revision)], "stale").catch(() => {
+    const deleted = await caller.run(["ETCD.DELETED", revision], "stale").catch(() => {
       throw etcdError("timedOut");
     });
+    if (deleted.kind !== "null") return numberIn(deleted);
   }
-  return { ...deleteResponse(reply, server.header), deleted: numberIn(deleted) };
 }
 
 async function txn(request: TxnMessage, { call, caller, server }: Context): Promise<object> {

@@ -152,6 +152,43 @@ it("a large deletion returns the number of its keys, and other writes continue m
   expect(await deletion).toMatchObject({ header: { revision: "32" }, deleted: "3000" });
 });
 
+it("a large deletion answers before its events are written", async () => {
+  const { client, run } = await openServer({ config: { deadlinesPerCommit: 1 } });
+  await Promise.all(putsOf("k", 3000).map(run));
+  await client.call("DeleteRange", { key: "k00100", range_end: "k00200" });
+  expect(await client.call("DeleteRange", EVERYTHING)).toMatchObject({ header: { revision: "33" }, deleted: "2900" });
+  expect(await run("ETCD.DELETED 33")).toBeNull();
+});
+
+it("a large deletion returns the number of its keys even if a compaction passes it", async () => {
+  const { client, replica, run } = await openServer();
+  await Promise.all(putsOf("k", 3000).map(run));
+  replica.hold();
+  const deletion = client.call("DeleteRange", EVERYTHING);
+  await waitUntil(() => replica.submissions.length > 30);
+  void run("ETCD.COMPACT 32");
+  replica.release();
+  expect(await deletion).toMatchObject({ header: { revision: "32" }, deleted: "3000" });
+});
+
+it.each([
+  ["DeleteRange", { ...EVERYTHING, prev_kv: true }],
+  ["Txn", { success: [{ request_delete_range: EVERYTHING }] }],
+  ["Txn", { success: [{ request_put: { key: "a" } }, { request_range: EVERYTHING }] }],
+  ["Txn", { success: [{ request_range: EVERYTHING }] }],
+])("a large request in one piece ends at the step limit, and changes nothing: %s %j", async (method, request) => {
+  const { client, run } = await openServer({ config: { stepsPerCommand: 40_000, stepsPerQuery: 40_000 } });
+  await Promise.all(putsOf("k", 4000).map(run));
+  expect(await client.attempt(method, request)).toEqual({
+    code: 3,
+    message: expect.stringMatching(/exceeds the limit of 40000 steps; split it/),
+  });
+  expect(await client.call("Range", { ...EVERYTHING, count_only: true })).toMatchObject({
+    header: { revision: "41" },
+    count: "4000",
+  });
+});
+
 it("the settings raise the limits of requests and of transactions", async () => {
   const { client, url } = await openServer({ request: 4_000_000, operations: 3000 });
   const watch = await client.watch({ key: "a", prev_kv: true });
