@@ -18,7 +18,9 @@ import { genesisHash, toHex } from "@quorate/core";
 import {
   createNodeCrypto,
   joinWords,
+  type LinkFaults,
   makeKeyPair,
+  NO_LINK_FAULTS,
   nextKeyPath,
   rotationWords,
   writePrivateKey,
@@ -374,6 +376,12 @@ export class ProcessCluster {
     await waitUntil(isAnswered, () => `a quorum: ${reply}`, this.#parts.readyMs);
     client.close();
     if (reply.startsWith("-")) throw new Error(`${words[0]} failed: ${reply}`);
+  }
+
+  /** Uses the faults of `quorate local`. Without any, it repairs the links of the replica. */
+  setLinks(index: number, faults: Partial<LinkFaults> = {}): void {
+    const links = { ...NO_LINK_FAULTS, ...faults };
+    this.process(index).send({ kind: "local-cluster", members: [], freePlace: 1, links }, () => {});
   }
 
   /** Ends a replica without warning, as a crash does; resolves when the process is gone. */

@@ -6,10 +6,9 @@ import { join } from "node:path";
 import { type Client, cmd, type Value } from "@quorate/client";
 import { importVoterKey, signBallot, voteCmd } from "@quorate/client/votes";
 import { operatorsVote } from "@quorate/core";
-import { type LinkFaults, makeEncryptionKey, NO_LINK_FAULTS } from "@quorate/replica";
+import { makeEncryptionKey } from "@quorate/replica";
 import { pause, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
-import type { ClusterMessage } from "../../src/cli/start/local-faults.ts";
 import { type Journal, PATIENCE_MS } from "./journal.ts";
 import { connectAs, FIRST_USER, KEYS, otherUsers, PROGRAMS } from "./users.ts";
 
@@ -158,14 +157,6 @@ export class Replicas {
   kill(index: number): Promise<void> {
     this.expectEnd(index);
     return this.cluster.kill(index);
-  }
-
-  /** Uses the faults of `quorate local`. Without any, it repairs the links. */
-  setLinks(index: number, faults: Partial<LinkFaults> = {}): void {
-    const links = { ...NO_LINK_FAULTS, ...faults };
-    this.cluster
-      .process(index)
-      .send({ kind: "local-cluster", members: [], freePlace: 1, links } satisfies ClusterMessage, () => {});
   }
 
   /** Starts a cluster of one replica with the content of a backup. */

@@ -9,7 +9,7 @@ import { disposable, endure } from "./victims.ts";
 export const equivocate: Fault = async (soak) => {
   const victim = soak.rng.pick(disposable(soak));
   soak.journal.note(`${nameOf(victim)} equivocates`);
-  soak.replicas.setLinks(victim, { isEquivocating: true });
+  soak.replicas.cluster.setLinks(victim, { isEquivocating: true });
   await endure(soak, [victim]);
   const counted = new RegExp(`^quorate_peer_equivocations_total{.*peer="${nameOf(victim)}".*} [1-9]`, "m");
   const isDetected = async () => counted.test((await soak.replicas.get(LASTING, "/metrics"))?.text ?? "");
