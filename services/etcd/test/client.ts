@@ -81,6 +81,20 @@ export class TestClient {
   }
 }
 
+/** Through the JSON gateway: the first response, or `{ code, message }`. Clients write the ids of leases as strings or as numbers. */
+export async function postToGateway(
+  url: string,
+  method: string,
+  request: Json,
+  ids: "strings" | "numbers",
+): Promise<Json> {
+  const text = JSON.stringify(convert(request, method, "latin1", "base64"));
+  const body = ids === "strings" ? text : text.replace(/("(?:ID|TTL|lease)":)"(-?\d+)"/g, "$1$2");
+  const response = await fetch(url + METHODS.get(method)!.gatewayPaths[0], { method: "POST", body });
+  const json: Json = await response.json();
+  return response.ok ? convert(json.result ?? json, method, "base64", "latin1") : { ...json, status: response.status };
+}
+
 export const EVERYTHING = { key: "\0", range_end: "\0" };
 
 const requestOf = (method: string, json: Json): object =>

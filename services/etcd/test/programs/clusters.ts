@@ -1,7 +1,7 @@
 // Three members that speak etcd's API: replicas of Quorate, or etcd itself as the control. They end with the scope of the test kit.
 import { join } from "node:path";
 import { endProcess, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
-import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { EtcdClient } from "../../src/wire/client.ts";
 import { etcd } from "./tools.ts";
 
@@ -9,16 +9,26 @@ export interface Members {
   readonly urls: readonly string[];
   readonly pids: readonly number[];
   kill(index: number): Promise<void>;
+  /** Ends a member in order. */
+  stop(index: number): Promise<void>;
+  /** Starts a member again, and resolves when it serves. */
+  start(index: number): Promise<void>;
 }
 
 const INDEXES = [0, 1, 2];
 
-export async function startQuorate(): Promise<Members & { readonly redisUrl: string }> {
-  const cluster = await startProcessCluster({ etcd: true, flags: ["--etcd-progress", "1"] });
+/** `entry` is a bundle of the command. Default: a new one. */
+export async function startQuorate(
+  entry?: string,
+): Promise<Members & { readonly cluster: ProcessCluster; readonly redisUrl: string }> {
+  const cluster = await startProcessCluster({ etcd: true, flags: ["--etcd-progress", "1"], ...(entry && { entry }) });
   return {
+    cluster,
     urls: INDEXES.map((index) => cluster.etcdUrl(index)),
     pids: INDEXES.map((index) => cluster.process(index).pid!),
     kill: (index) => cluster.kill(index),
+    stop: (index) => cluster.stop(index),
+    start: (index) => cluster.start(index),
     redisUrl: `redis://127.0.0.1:${cluster.redisPort(0)}`,
   };
 }
@@ -29,14 +39,14 @@ export async function startEtcd(): Promise<Members> {
   const peerOf = (index: number): string => `https://127.0.0.1:${ports[2 * index + 1]}`;
   const members = INDEXES.map((index) => {
     const url = `http://127.0.0.1:${ports[2 * index]}`;
-    const child = startProcess([
+    const command = [
       ...[etcd(), "--name", `e${index}`, "--data-dir", join(folder, `e${index}`), "--peer-auto-tls"],
       ...["--initial-cluster", INDEXES.map((each) => `e${each}=${peerOf(each)}`).join(",")],
       ...["--listen-client-urls", url, "--advertise-client-urls", url],
       ...["--listen-peer-urls", peerOf(index), "--initial-advertise-peer-urls", peerOf(index)],
       ...["--watch-progress-notify-interval", "1s", "--log-level", "error"],
-    ]);
-    return { url, child, isLeader: false };
+    ];
+    return { url, command, child: startProcess(command), isLeader: false };
   });
   for (const member of members) await waitUntil(() => hasLeader(member), `a leader of ${member.url}`, 60_000);
   members.sort((one, other) => Number(one.isLeader) - Number(other.isLeader));
@@ -44,6 +54,12 @@ export async function startEtcd(): Promise<Members> {
     urls: members.map(({ url }) => url),
     pids: members.map(({ child }) => child.pid!),
     kill: (index) => endProcess(members[index]!.child, "SIGKILL"),
+    stop: (index) => endProcess(members[index]!.child),
+    start: async (index) => {
+      const member = members[index]!;
+      member.child = startProcess(member.command);
+      await waitUntil(() => hasLeader(member), `a leader of ${member.url}`, 60_000);
+    },
   };
 }
 

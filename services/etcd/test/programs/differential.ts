@@ -1,14 +1,22 @@
 // Sends the same random requests to Quorate and to etcd, and compares the responses and the events. Left out are the ids of
 // clusters and members, terms, remaining times, and the order of lists that etcd does not define.
+//
+// The rounds take turns between the members, and between gRPC and the JSON gateway. Some rounds follow a restart, and some end with
+// a burst. The last ones use a large store. Watches and `RangeStream` always use gRPC.
 import { isDeepStrictEqual } from "node:util";
 import { SEED } from "@quorate/test-kit";
 import fc from "fast-check";
-import { EVERYTHING, type Json, TestClient } from "../client.ts";
+import { EVERYTHING, type Json, postToGateway, TestClient } from "../client.ts";
 import { type Members, startEtcd, startQuorate } from "./clusters.ts";
 import type { Suite } from "./suite.ts";
 
 /** Requests between two comparisons of the events. */
 const ROUND = 100;
+/** These periods, in rounds, have no common divisor with the nine pairs of a member and a transport. */
+const [BURST_PERIOD, RESTART_PERIOD] = [11, 46];
+const [BURST_WRITES, BURST_BYTES] = [40, 256 * 1024];
+const TRANSPORTS = ["grpc", "strings", "numbers"] as const;
+const [LARGE_KEYS, LARGE_SPAN, REQUESTS_PER_LARGE_ROUND] = [30_000, 4000, 5000];
 
 /** With more than twelve keys, etcd's sort does not keep the order of equal ones. */
 const KEYS = ["\0", "a", "a\0", "aa", "ab", "b", "b/1", "b/2", "c", "\xff", "\xff\xff"];
@@ -100,6 +108,75 @@ const round = fc.record({
   compaction: fc.record({ revision }),
 });
 
+const largeKey = (at: number): string => `large/${String(at).padStart(6, "0")}`;
+
+/** Each key has its own value, because etcd does not keep the order of equal ones. */
+function fill(first: number, count: number, more: Json = {}): (readonly [string, Json])[] {
+  const puts = Array.from({ length: count }, (_, at) => ({
+    request_put: { key: largeKey(first + at), value: String(((first + at) * 7919) % 100_003).padEnd(100), ...more },
+  }));
+  return Array.from({ length: Math.ceil(count / 128) }, (_, at) => [
+    "Txn",
+    { success: puts.slice(128 * at, 128 * (at + 1)) },
+  ]);
+}
+
+/** Its requests concern the same keys, and need several slices or several steps of a deletion. */
+const largeRound = fc.noBias(fc.nat(LARGE_KEYS - LARGE_SPAN)).chain((first) => {
+  const place = fc.noBias(fc.integer({ min: first, max: first + LARGE_SPAN }));
+  const span = fc.tuple(place, place).map(([one, other]) => ({
+    key: largeKey(Math.min(one, other)),
+    range_end: largeKey(Math.max(one, other) + 1),
+  }));
+  const within = (keys: fc.Arbitrary<Json>, options: Record<string, fc.Arbitrary<unknown>>): fc.Arbitrary<Json> =>
+    fc.tuple(keys, fc.record(options)).map(([one, other]) => ({ ...one, ...other }));
+  const whole = fc.constant({ key: "large/", range_end: "large0" });
+  const common = { revision: sometimes(revision), keys_only: flag, count_only: sometimes(flag) };
+  const order = {
+    sort_order: fc.nat(2),
+    sort_target: fc.constantFrom("KEY", "VALUE"),
+    min_mod_revision: sometimes(revision),
+    max_create_revision: sometimes(revision),
+  };
+  const list = fc.oneof(
+    within(span, { ...common, ...order, limit: fc.constantFrom(0, 1, 500) }),
+    within(whole, { ...common, ...order, limit: fc.constantFrom(1, 500) }),
+  );
+  const removal = within(span, { prev_kv: flag });
+  const of = (method: string, json: fc.Arbitrary<Json>) => json.map((each) => [[method, each] as const]);
+  const step = fc.oneof(
+    { weight: 6, arbitrary: of("Range", list) },
+    of("RangeStream", within(span, common)),
+    { weight: 2, arbitrary: of("DeleteRange", removal) },
+    { weight: 2, arbitrary: place.map((at) => fill(at, 1)) },
+    place.map((at) => fill(at, 500)),
+    of(
+      "Txn",
+      fc.record({
+        success: fc.tuple(fc.record({ request_delete_range: removal }), fc.record({ request_range: list })),
+      }),
+    ),
+    of("LeaseTimeToLive", fc.constant({ ID: "7", keys: true })),
+    of("LeaseRevoke", fc.constant({ ID: "7" })),
+  );
+  const start = [["LeaseGrant", { ID: "7", TTL: "100000" }], ...fill(first, LARGE_SPAN, { lease: "7" })];
+  return fc.record({
+    watches: fc.tuple(within(span, { prev_kv: flag, start_revision: sometimes(revision) })),
+    requests: fc.array(step, { minLength: 25, maxLength: 25 }).map((steps) => [...start, ...steps.flat()]),
+    compaction: fc.record({ revision }),
+  });
+});
+
+/** If a client writes a key during a large deletion, the events of that deletion are not in the order of their keys. */
+const inOrderOfKeys = ({ events, ...rest }: Json): Json => ({
+  ...rest,
+  revisions: events.map(({ kv }: Json) => kv.mod_revision),
+  events: events.toSorted(
+    ({ kv: one }: Json, { kv: other }: Json) =>
+      one.mod_revision - other.mod_revision || Number(one.key > other.key) - Number(one.key < other.key),
+  ),
+});
+
 const withRevision = (json: Json, present: number): Json =>
   JSON.parse(JSON.stringify(json, (_, each) => (typeof each === "bigint" ? present - Number(each) : each)));
 
@@ -112,21 +189,49 @@ function comparable(method: string, response: Json): Json {
 
 /** One system. Each round uses one member, because etcd answers some requests from a member's own state. */
 class Side {
+  readonly #members: Members;
   #client!: TestClient;
-  #clients: readonly TestClient[] = [];
+  #url = "";
+  #transport: (typeof TRANSPORTS)[number] = "grpc";
 
-  async connect({ urls }: Members): Promise<void> {
-    this.#clients = await Promise.all(urls.map((url) => TestClient.connect(url)));
+  constructor(members: Members) {
+    this.#members = members;
   }
 
   /** Resolves with the revision. */
   async begin(number: number): Promise<number> {
-    this.#client = this.#clients[number % this.#clients.length]!;
+    const { urls } = this.#members;
+    this.#url = urls[number % urls.length]!;
+    this.#transport = TRANSPORTS[Math.floor(number / urls.length) % TRANSPORTS.length]!;
+    this.#client?.raw.close();
+    this.#client = await TestClient.connect(this.#url);
     return Number((await this.#client.call("Range", { key: "a" })).header.revision);
   }
 
+  /** Kills the member of the next round, kills all members, or stops that member. */
+  async restart(number: number): Promise<void> {
+    const [members, kind] = [this.#members, Math.floor(number / RESTART_PERIOD) % 3];
+    const victims = kind === 1 ? [...members.urls.keys()] : [number % members.urls.length];
+    await Promise.all(victims.map((index) => (kind === 2 ? members.stop(index) : members.kill(index))));
+    await Promise.all(victims.map((index) => members.start(index)));
+  }
+
+  /** The writes are equal, so their order changes nothing. */
+  async burst(): Promise<Json> {
+    const write = { key: "burst", value: "x".repeat(BURST_BYTES) };
+    const responses = await Promise.all(Array.from({ length: BURST_WRITES }, () => this.run("Put", write)));
+    return responses.map((each) => JSON.stringify(each)).sort();
+  }
+
   async run(method: string, json: Json): Promise<Json> {
-    if (method !== "RangeStream") return comparable(method, await this.#client.attempt(method, json));
+    const transport = this.#transport;
+    if (method !== "RangeStream") {
+      const isGrpc = transport === "grpc";
+      return comparable(
+        method,
+        await (isGrpc ? this.#client.attempt(method, json) : postToGateway(this.#url, method, json, transport)),
+      );
+    }
     const [stream, kvs] = [this.#client.open(method, json, true), [] as Json[]];
     try {
       let last: Json;
@@ -159,42 +264,82 @@ class Side {
   }
 }
 
-export async function differentialSuite(suite: Suite, requests: number): Promise<void> {
-  const sides = [new Side(), new Side()] as const;
-  await Promise.all([startQuorate, startEtcd].map(async (start, at) => sides[at]!.connect(await start())));
-  const counts = { requests: 0, errors: 0, events: 0 };
-  const differences: string[] = [];
-  const compare = async (what: Json, ask: (side: Side, at: number) => Promise<Json>): Promise<Json> => {
-    const [ours, theirs] = JSON.parse(JSON.stringify(await Promise.all(sides.map(ask))));
-    if (!isDeepStrictEqual(ours, theirs))
-      differences.push(
-        `${JSON.stringify(what)}\n  Quorate: ${JSON.stringify(ours)}\n  etcd:    ${JSON.stringify(theirs)}`,
-      );
-    return theirs;
-  };
-  for (let number = 0; counts.requests < requests && differences.length === 0; number++) {
-    const [{ compaction, requests: all, watches }] = fc.sample(round, {
-      numRuns: 1,
-      seed: 1_000_000 * SEED + number,
-    }) as [Json];
-    let present: number = await compare("the revision", (side) => side.begin(number));
-    const creations = withRevision([...watches, EVERYTHING], present);
-    const ends = await Promise.all(
-      creations.map((create: Json) => Promise.all(sides.map((side) => side.watch(create)))),
-    );
-    const send = async (method: string, json: Json): Promise<void> => {
-      const sent = withRevision(json, present);
-      const { code, header } = await compare([method, sent], (side) => side.run(method, sent));
-      present = Math.max(present, Number(header?.revision ?? 0));
-      counts.requests++;
-      if (code !== undefined) counts.errors++;
-    };
-    for (const [method, json] of all) if (differences.length === 0) await send(method, json);
-    if (differences.length > 0) break;
-    const results = await Promise.all(ends.map((end, at) => compare(creations[at], (_, side) => end[side](present))));
-    for (const { events } of results) counts.events += events.length;
-    await send("Compact", compaction);
+/** Two responses can have megabytes. */
+function firstDifference(ours: Json, theirs: Json): string {
+  const [one = "", other = ""] = [ours, theirs].map((each) => JSON.stringify(each));
+  let at = 0;
+  while (at < one.length && one[at] === other[at]) at++;
+  const around = (text: string): string => text.slice(Math.max(0, at - 300), at + 300);
+  return `  Quorate: ${around(one)}\n  etcd:    ${around(other)}`;
+}
+
+class Comparison {
+  readonly counts = { requests: 0, errors: 0, events: 0, bursts: 0, restarts: 0 };
+  readonly #sides: readonly Side[];
+  #rounds = 0;
+  #present = 0;
+
+  constructor(sides: readonly Side[]) {
+    this.#sides = sides;
   }
-  const claim = `${counts.requests} requests, of which ${counts.errors} fail, and ${counts.events} events are the same as in etcd`;
-  suite.count(claim, differences.length === 0, differences[0]);
+
+  /** Throws at the first difference. */
+  async round(arbitrary: fc.Arbitrary<Json>, comparableEvents = (result: Json): Json => result): Promise<void> {
+    const [number, sides] = [this.#rounds++, this.#sides];
+    const [{ compaction, requests, watches }] = fc.sample(arbitrary, { numRuns: 1, seed: 1_000_000 * SEED + number });
+    if (number % RESTART_PERIOD === RESTART_PERIOD - 1) await this.#restart(number);
+    this.#present = await this.#compare("the revision", (side) => side.begin(number));
+    const creations: Json[] = withRevision([...watches, EVERYTHING], this.#present);
+    const ends = await Promise.all(creations.map((create) => Promise.all(sides.map((side) => side.watch(create)))));
+    for (const [method, json] of requests) await this.send(method, json);
+    if (number % BURST_PERIOD === BURST_PERIOD - 1) {
+      await this.#compare("a burst", (side) => side.burst());
+      await this.send("DeleteRange", { key: "burst" });
+      this.counts.bursts++;
+    }
+    const results = await Promise.all(
+      ends.map((end, at) =>
+        this.#compare(creations[at], (_, side) => end[side]!(this.#present).then(comparableEvents)),
+      ),
+    );
+    for (const { events } of results) this.counts.events += events.length;
+    await this.send("Compact", compaction);
+  }
+
+  async #restart(number: number): Promise<void> {
+    await Promise.all(this.#sides.map((side) => side.restart(number)));
+    this.counts.restarts++;
+  }
+
+  async send(method: string, json: Json): Promise<void> {
+    const sent = withRevision(json, this.#present);
+    const { code, header } = await this.#compare([method, sent], (side) => side.run(method, sent));
+    this.#present = Math.max(this.#present, Number(header?.revision ?? 0));
+    this.counts.requests++;
+    if (code !== undefined) this.counts.errors++;
+  }
+
+  async #compare(what: Json, ask: (side: Side, at: number) => Promise<Json>): Promise<Json> {
+    const [ours, theirs] = JSON.parse(JSON.stringify(await Promise.all(this.#sides.map(ask))));
+    if (isDeepStrictEqual(ours, theirs)) return theirs;
+    const request = JSON.stringify(what).slice(0, 600);
+    throw new Error(`round ${this.#rounds - 1} differs: ${request}\n${firstDifference(ours, theirs)}`);
+  }
+}
+
+export async function differentialSuite(suite: Suite, requests: number): Promise<void> {
+  const comparison = new Comparison((await Promise.all([startQuorate(), startEtcd()])).map((each) => new Side(each)));
+  const { counts } = comparison;
+  const report = (store: string): void => {
+    const { bursts, errors, events, restarts } = counts;
+    const found = `${counts.requests} requests, of which ${errors} fail, and ${events} events are the same as in etcd`;
+    suite.count(`${store}, ${bursts} bursts and ${restarts} restarts: ${found}`, true);
+    Object.assign(counts, { requests: 0, errors: 0, events: 0, bursts: 0, restarts: 0 });
+  };
+  while (counts.requests < requests) await comparison.round(round);
+  report("a few keys");
+  for (const [method, json] of fill(0, LARGE_KEYS)) await comparison.send(method, json);
+  for (let done = 0; done < requests; done += REQUESTS_PER_LARGE_ROUND)
+    await comparison.round(largeRound, inOrderOfKeys);
+  report(`${LARGE_KEYS} keys`);
 }
