@@ -39,6 +39,7 @@ const tasks = {
   "test:redis": () => [node(join(root, "scripts/redis-tests/run.ts"), ...rest)],
   "test:bullmq": () => [node(join(root, "scripts/bullmq-tests.ts"), ...rest)],
   "test:etcd": () => [node(join(root, "services/etcd/test/programs/run.ts"), ...rest)],
+  "test:etcd-robustness": () => [node(join(root, "services/etcd/test/programs/robustness.ts"), ...rest)],
   "test:ethereum": () => [node(join(root, "packages/evm/test/state-tests.ts"), ...rest)],
   "test:slither": () => [node(join(root, "scripts/slither.ts"))],
   "test:kubernetes": () => [["bash", join(root, "deploy/test/run.sh"), "kubernetes"]],

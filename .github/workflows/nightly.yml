@@ -142,6 +142,7 @@ jobs:
           # On three replicas, one test depends on the speed of the machine.
           - { name: bullmq, command: "npm run test:bullmq -- .campaign/bullmq --replicas 1" }
           - { name: etcd, command: "npm run test:etcd" }
+          - { name: etcd-robustness, command: "npm run test:etcd-robustness -- --runs 120" }
           - { name: kubernetes, command: "npm run test:kubernetes", containers: true }
           - { name: compose, command: "npm run test:compose", containers: true }
     env:
@@ -151,7 +152,7 @@ jobs:
       - uses: ./.github/actions/prepare
       - run: .ci/install ${{ matrix.containers && 'containers' || 'large' }}
         if: matrix.name != 'bullmq'
-      - if: matrix.name == 'etcd'
+      - if: startsWith(matrix.name, 'etcd')
         uses: actions/setup-go@v6
         with:
           go-version: stable

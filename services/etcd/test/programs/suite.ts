@@ -2,8 +2,10 @@
 import { type ChildProcess, execFile } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { pause, startProcess, temporaryDirectory } from "@quorate/test-kit";
+import { pause, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import type { Members } from "./clusters.ts";
+
+const [START_MS, END_MS] = [120_000, 400_000];
 
 export interface SuiteOptions {
   /** Starts the members under test. */
@@ -53,6 +55,24 @@ export class Suite {
     const child = startProcess(command, { cwd: this.folder, env: this.env, stdio: ["ignore", log, log] });
     closeSync(log);
     return { child, read: () => readFileSync(path, "utf8") };
+  }
+
+  /** Starts a program, and does the work when it has printed `started`. Then interrupts it, and resolves with its output. */
+  async beside(command: readonly string[], work: () => Promise<void>): Promise<string> {
+    const { child, read } = this.background("beside", command);
+    await waitUntil(
+      () => /^started$/m.test(read()),
+      () => `the start of ${command[0]}: ${read()}`,
+      START_MS,
+    );
+    await work();
+    child.kill("SIGINT");
+    await waitUntil(
+      () => (child.exitCode ?? child.signalCode) !== null,
+      () => `the end of ${command[0]}: ${read()}`,
+      END_MS,
+    );
+    return read();
   }
 
   async fault(members: Members): Promise<void> {

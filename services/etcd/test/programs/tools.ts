@@ -8,6 +8,7 @@ export const ETCD_VERSION = "3.7.4";
 const APISERVER_MODULE = "k8s.io/apiserver@v0.37.2";
 const KUBERNETES_VERSION = "1.34.3";
 const PATRONI_VERSION = "4.1.5";
+const APPLICATIONS = { seaweedfs: "4.18", traefik: "3.7.1", vault: "2.0.1" };
 
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 export const TOOLS = join(HERE, "../../../../.campaign/etcd");
@@ -31,8 +32,9 @@ function installed(path: string, install: (target: string) => void): string {
 /** Debian and conda-forge have only etcd 3.4. */
 function goModule(): string {
   const folder = join(TOOLS, "go");
-  cpSync(join(HERE, "go/load"), join(folder, "load"), { recursive: true });
-  if (existsSync(join(folder, "go.sum"))) return folder;
+  for (const name of ["load", "robustness"]) cpSync(join(HERE, "go", name), join(folder, name), { recursive: true });
+  const [tests, list] = [`go.etcd.io/etcd/tests/v3 v${ETCD_VERSION}`, join(folder, "go.sum")];
+  if (existsSync(list) && readFileSync(list, "utf8").includes(tests)) return folder;
   rmSync(join(folder, "go.mod"), { force: true });
   run(folder, "go", "mod", "init", "programs");
   run(
@@ -42,6 +44,7 @@ function goModule(): string {
     "-tool",
     ...["server", "etcdctl"].map((name) => `go.etcd.io/etcd/${name}/v3@v${ETCD_VERSION}`),
   );
+  run(folder, "go", "get", tests.replace(" ", "@"));
   run(folder, "go", "mod", "tidy");
   return folder;
 }
@@ -51,12 +54,31 @@ const build = (source: string) => (target: string) => void run(goModule(), "go",
 export const etcd = (): string => installed("bin/etcd", build("go.etcd.io/etcd/server/v3"));
 export const etcdctl = (): string => installed("bin/etcdctl", build("go.etcd.io/etcd/etcdctl/v3"));
 
-/** It is our own program, so it is built each time. */
-export function load(): string {
-  const target = join(TOOLS, "bin/load");
-  build("./load")(target);
+/** Our own programs are built each time. */
+function own(name: string): string {
+  const target = join(TOOLS, "bin", name);
+  build(`./${name}`)(target);
   return target;
 }
+
+export const load = (): string => own("load");
+export const robustness = (): string => own("robustness");
+
+/** Each application has its own folder, because the packages may need different libraries. */
+export const application = (name: keyof typeof APPLICATIONS, program: string = name): string =>
+  installed(`${name}/bin/${program}`, () =>
+    run(
+      TOOLS,
+      "micromamba",
+      "create",
+      "-qy",
+      "-p",
+      join(TOOLS, name),
+      "-c",
+      "conda-forge",
+      `${name}=${APPLICATIONS[name]}`,
+    ),
+  );
 
 export function kubernetes(program: "kube-apiserver" | "kube-controller-manager" | "kubectl"): string {
   const packages = ["server", "client"].map((part) => `kubernetes-${part}=${KUBERNETES_VERSION}`);
