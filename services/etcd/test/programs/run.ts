@@ -1,11 +1,14 @@
 // Runs the programs that use etcd against three replicas. The first run builds and installs them, which takes ten minutes.
 import { parseArgs } from "node:util";
 import { beginScope, endScope } from "@quorate/test-kit";
+import { quorateCommand } from "@quorate/test-kit/process-cluster";
+import { seaweedfsSuite, traefikSuite, vaultSuite } from "./applications.ts";
 import { startEtcd, startQuorate } from "./clusters.ts";
 import { differentialSuite } from "./differential.ts";
 import { etcdctlSuite } from "./etcdctl.ts";
 import { apiserverSuite, migrationSuite } from "./kubernetes.ts";
 import { patroniSuite } from "./patroni.ts";
+import { restartsSuite } from "./restarts.ts";
 import { storageSuite } from "./storage.ts";
 import { Suite } from "./suite.ts";
 
@@ -15,6 +18,10 @@ const SUITES: Readonly<Record<string, (suite: Suite, requests: number) => Promis
   apiserver: apiserverSuite,
   patroni: patroniSuite,
   migration: migrationSuite,
+  traefik: traefikSuite,
+  vault: vaultSuite,
+  seaweedfs: seaweedfsSuite,
+  restarts: restartsSuite,
   differential: differentialSuite,
 };
 
@@ -49,6 +56,8 @@ function readArguments() {
 }
 
 const { control, kill, names, requests } = readArguments();
+// All clusters share one bundle.
+process.env["TEST_COMMAND"] = (await quorateCommand())[1];
 const total = { passed: 0, failed: 0 };
 for (const name of names) {
   console.log(`\n${name}`);
@@ -63,5 +72,6 @@ for (const name of names) {
   total.passed += suite.passed;
   total.failed += suite.failed;
 }
+await endScope();
 console.log(`\n${total.passed} passed, ${total.failed} failed`);
 process.exitCode = total.failed === 0 ? 0 : 1;

@@ -4,7 +4,8 @@
 //	load ENDPOINTS kill PID                     kills a member that is not among the endpoints, beside writes, a watch and a lease
 //	load ENDPOINTS fill KEYS BYTES              writes the keys of a list
 //	load ENDPOINTS revisions COUNT              updates a few keys so often
-//	load ENDPOINTS beside none|list|compact|revoke   the longest write beside such work
+//	load ENDPOINTS beside none|list|compact|revoke|delete   the longest write beside such work
+//	load ENDPOINTS hold                         writes, and holds watches and a lock, until SIGINT
 package main
 
 import (
@@ -199,6 +200,7 @@ func main() {
 		"kill":      func() figures { return kill(number(3)) },
 		"fill":      func() figures { return fill("/list/", number(3), strings.Repeat("x", number(4))) },
 		"revisions": func() figures { return revisions(number(3)) },
+		"hold":      func() figures { return hold(strings.Split(os.Args[1], ",")) },
 		"beside":    func() figures { return beside(os.Args[3]) },
 	}
 	must(0, json.NewEncoder(os.Stdout).Encode(loads[os.Args[2]]()))
