@@ -1,7 +1,7 @@
 // Runs the programs that use etcd against three replicas. The first run builds and installs them, which takes ten minutes.
 import { parseArgs } from "node:util";
 import { beginScope, endScope } from "@quorate/test-kit";
-import { quorateCommand } from "@quorate/test-kit/process-cluster";
+import { type ProcessCluster, quorateCommand } from "@quorate/test-kit/process-cluster";
 import { seaweedfsSuite, traefikSuite, vaultSuite } from "./applications.ts";
 import { startEtcd, startQuorate } from "./clusters.ts";
 import { differentialSuite } from "./differential.ts";
@@ -62,11 +62,22 @@ const total = { passed: 0, failed: 0 };
 for (const name of names) {
   console.log(`\n${name}`);
   beginScope();
+  const clusters: ProcessCluster[] = [];
+  const startAndKeep = async () => {
+    const members = await startQuorate();
+    clusters.push(members.cluster);
+    return members;
+  };
   const suite = new Suite({
-    start: control ? startEtcd : startQuorate,
+    start: control ? startEtcd : startAndKeep,
     victim: kill === "0" ? undefined : Number(kill) - 1,
   });
   await SUITES[name]!(suite, Number(requests)).catch((error: Error) => suite.count(name, false, error.stack));
+  // The declared steps must cover ordinary commands, because only they apply during an upgrade.
+  for (const cluster of clusters) {
+    const decisions = await cluster.counterDecisions().catch(String);
+    suite.count("no counter has changed the cost of a command", decisions === 0, String(decisions));
+  }
   await endScope();
   console.log(`${name}: ${suite.passed} of ${suite.passed + suite.failed}`);
   total.passed += suite.passed;
