@@ -60,6 +60,12 @@ interface Clock {
 
 const untilTick = (leftMs: number): number => Math.min(leftMs, Math.max(TICK_MS, Math.floor(leftMs / 4)));
 
+/** If the tick is late, the clock has stood still from the tick to this log time. */
+const withPause = (clock: Clock, time: number): Clock =>
+  clock.tickAt > 0 && time - clock.tickAt > TICK_MS
+    ? { pausedMs: clock.pausedMs + time - clock.tickAt, tickAt: time }
+    : clock;
+
 export class Leases {
   readonly #store: Store;
 
@@ -91,7 +97,9 @@ export class Leases {
 
   /** Creates the lease, or changes its times. */
   grant(id: ByteString, ttl: number, secondsLeft: number = ttl): void {
-    const [{ context, records }, clock, before] = [this.#store, this.#clock, this.find(id)];
+    const [{ context, records }, stored, before] = [this.#store, this.#clock, this.find(id)];
+    // The first commit after a pause may have had no room for the tick. That pause must not extend this lease.
+    const clock = withPause(stored, context.time);
     const endsAt = context.start - clock.pausedMs + 1000 * secondsLeft;
     if (before !== undefined) records.delete(this.#endOf(before));
     const lease = { id, ttl, endsAt };
@@ -99,6 +107,7 @@ export class Leases {
     records.put(this.#endOf(lease), "");
     const tickAt = context.start + untilTick(1000 * secondsLeft);
     if (clock.tickAt === 0 || tickAt < clock.tickAt) this.#setClock({ ...clock, tickAt });
+    else if (clock !== stored) this.#setClock(clock);
   }
 
   /** Ends the leases whose time is over, and sets the next tick. Returns the number of deleted keys and leases. */
@@ -107,7 +116,7 @@ export class Leases {
     // An import has removed the clock of this deadline.
     if (clock.tickAt !== at) return 0;
     const { time } = context;
-    const pausedMs = clock.pausedMs + (time - at > TICK_MS ? time - at : 0);
+    const { pausedMs } = withPause(clock, time);
     let items = 0;
     for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) {
       const leftMs = Math.max(0, readU48(key, 0) + pausedMs - time);

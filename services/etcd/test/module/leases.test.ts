@@ -75,6 +75,19 @@ it("a lease that is granted or renewed after an outage has exactly its time", ()
   expect(counts).toEqual([4, 3, 3, 1]);
 });
 
+it("a lease that is renewed after an outage has exactly its time, even if the commit had no room for the tick", () => {
+  const driver = withLease({ config: { deadlinesPerCommit: 1, deadlinesPerCommand: 1 } });
+  // These two deadlines are earlier than the tick.
+  driver.must("", "SET x 1 PX 1", "ETCD.COMPACT 2");
+  driver.time += 3_600_000;
+  driver.must("", "ETCD.RENEW 7");
+  const counts = [9999, 1].map((ms) => {
+    driver.passDeadlines(ms);
+    return driver.names.length;
+  });
+  expect(counts).toEqual([3, 1]);
+});
+
 it("a lease without renewals ends even if each commit follows an outage", () => {
   const driver = withLease();
   for (let count = 0; count < 13; count++) outage(driver, 60_000);
