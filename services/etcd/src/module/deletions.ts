@@ -3,6 +3,7 @@
 //
 // - A key that it covers counts as deleted for each read. Only the head of a key can be covered.
 // - A write to such a key first writes the event of the deletion. So that event may precede those of lower keys.
+// - Each put into its range continues the first pending deletion by one key.
 // - A read of events that the deletion may concern stops before its revision.
 // - A compaction stops before its revision.
 import { type ByteString, sized, textOf, type Unpacker, utf8, varint } from "@quorate/machine";

@@ -25,6 +25,7 @@ import {
   COMPACTION,
   DELETION,
   deletedAt,
+  KEYS_PER_STEP,
   openForReads,
   openForWrites,
   RETENTION,
@@ -58,7 +59,7 @@ export const deletions: DeadlineKind = {
   name: DELETION,
   run(context, _, itemsMax) {
     const store = new Store(context);
-    const items = store.continueDeletion(itemsMax);
+    const items = store.continueDeletion(Math.min(itemsMax, KEYS_PER_STEP));
     if (store.state.deletions.length > 0) store.records.setDeadline(DELETION, "", context.time);
     store.save();
     return { items };

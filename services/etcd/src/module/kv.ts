@@ -1,7 +1,7 @@
 // Runs the requests of etcd's KV service. All changes of one request have one revision, and a request without a change has none.
 import { array, type ByteString, bulk, type CommandContext, integer, NULL, type Reply, SYSTEM } from "@quorate/machine";
 import { errors } from "./errors.ts";
-import { rangeOf } from "./key-range.ts";
+import { contains, rangeOf } from "./key-range.ts";
 import { Leases } from "./leases.ts";
 import {
   allOf,
@@ -53,6 +53,8 @@ class Execution {
   /** The transactions whose comparisons hold. */
   #succeeded: Set<TxnRequest> | undefined;
   #puts = 0;
+  /** The puts into the ranges of pending deletions. */
+  #putsInDeletions = 0;
 
   constructor(store: Store, permits: Permits) {
     this.#store = store;
@@ -69,6 +71,8 @@ class Execution {
     if (store.state.revision === revision) return reply;
     // The deadline of a compaction removes two events for each command of a commit. Each put can lead to two events.
     if (this.#puts > 1 && store.hasGarbage) store.removeGarbage(2 * this.#puts);
+    // A pending deletion must pass the new keys of its range too. Without this work, steady puts would keep it from ending.
+    if (this.#putsInDeletions > 0) store.continueDeletion(this.#putsInDeletions);
     store.save();
     return reply;
   }
@@ -149,6 +153,7 @@ class Execution {
     const lease = keepsLease ? kept.lease : request.lease;
     const before = store.put(key, keepsValue ? store.valueOf(kept) : request.value, lease);
     this.#puts++;
+    if (store.state.deletions.some(({ range }) => contains(range, key))) this.#putsInDeletions++;
     return this.#reply(wantsPrevious && before !== undefined ? keyValue(before, store.valueOf(before)) : NULL);
   }
 

@@ -64,7 +64,7 @@ export const CHANGES_MAX: number = 2 ** 32;
 
 const PAGE = 256;
 /** A deletion writes the events of this many keys in its command, and in each later commit. That takes about 10 ms. */
-const KEYS_PER_STEP = 256;
+export const KEYS_PER_STEP = 256;
 const PENDING_MAX = 8;
 const FINISHED_MAX = 256;
 const SOUGHT_KEYS_MAX = 64;
@@ -337,7 +337,7 @@ export class Store {
     let items = 0;
     for (const key of this.#candidates({ ...range, from: next }, lease)) {
       deletion.next = key;
-      if (items === Math.min(itemsMax, KEYS_PER_STEP)) return items;
+      if (items === itemsMax) return items;
       this.#completeDeletion(key, deletion);
       items++;
     }

@@ -115,6 +115,21 @@ it("a large deletion delays only the watches and the progress that it concerns, 
   expect([names.length, names, watcher.progress]).toEqual([400, names.toSorted(), [7]]);
 });
 
+it.each([
+  ["a deletion", "ETCD.DELETE k END l LAZY"],
+  ["a revocation", "ETCD.REVOKE 7"],
+])("%s ends although each commit adds more keys to its range than one step passes", (_, line) => {
+  const driver = new EtcdDriver();
+  driver.must("", "ETCD.GRANT 1000 ID 7");
+  driver.commit([...putsOf("k", 800, "v", "LEASE", "7"), ["ETCD.PUT", "kz", "v", "LEASE", "7"]]);
+  const watcher = new Watcher(driver);
+  const events = watcher.add(rangeOf("k", "k1"), 0);
+  driver.commit([line.split(" "), ["ETCD.GRANT", "1000", "ID", "7"]]);
+  for (const round of "1234") driver.commit(putsOf(`k${round}`, 400, "v", "LEASE", "7"));
+  watcher.run();
+  expect([events.length, driver.status("keys")]).toEqual([800, 1600]);
+});
+
 it("a deletion that finds only deleted keys has no revision", () => {
   const driver = withKeys(600);
   driver.must("", "ETCD.DELETE k END l LAZY");
