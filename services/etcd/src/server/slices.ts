@@ -41,21 +41,24 @@ export async function readInSlices(
   const { countOnly, key, keysOnly, order, rangeEnd, serializable } = request;
   const [limit, wanted] = [numberOf(request.limit), numberOf(request.revision)];
   let left = countOnly ? 0 : limit > 0 ? Math.min(limit, Number.MAX_SAFE_INTEGER) : Infinity;
-  const read = (from: Word, revision: Word, consistency: Consistency): Promise<Slice> => {
+  // No limit counts the memory of a slice. So its keys must not outlast this function, while the call waits for its next turn.
+  const read = async (from: Word, revision: Word, consistency: Consistency): Promise<Omit<Slice, "keyValues">> => {
     const options = left === 0 ? ["COUNTONLY"] : left === Infinity ? [] : ["LIMIT", left];
     if (keysOnly) options.push("KEYSONLY");
-    return readSlice(context, [from, "END", rangeEnd, "REVISION", revision, ...options, ...(order ?? [])], consistency);
+    const words = [from, "END", rangeEnd, "REVISION", revision, ...options, ...(order ?? [])];
+    const { keyValues, ...summary } = await readSlice(context, words, consistency);
+    const taken = itemsIn(keyValues).length;
+    if (order === undefined) left -= taken;
+    if (taken > 0) await take(keyValues, left === 0 || summary.next === undefined);
+    return summary;
   };
   let slice = await read(key, request.revision.toString(), serializable ? "stale" : "linearizable");
   const { revision } = slice;
   const at = wanted > 0 ? wanted : revision;
   let [count, isCut] = [0, false];
   for (;;) {
-    const taken = itemsIn(slice.keyValues).length;
     count += slice.count;
     isCut ||= slice.more;
-    if (order === undefined) left -= taken;
-    if (taken > 0) await take(slice.keyValues, left === 0 || slice.next === undefined);
     if (slice.next === undefined) break;
     if (left === 0) {
       count += await countRest(context, slice.next, shortBound(textOfBytes(rangeEnd)), at);

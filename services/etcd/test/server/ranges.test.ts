@@ -1,9 +1,13 @@
 // Long and sorted ranges, which the server reads in slices.
 import { once } from "node:events";
 import { connect } from "node:http2";
+import { setImmediate } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { atEnd, scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { itemsIn } from "../../src/replies.ts";
 import { frameHead } from "../../src/wire/frames.ts";
 import { METHODS } from "../../src/wire/schema.ts";
 import { EVERYTHING, type Json } from "../client.ts";
@@ -58,6 +62,27 @@ it.each([
   const isWhole = message.readUInt32BE(1) === message.length - 5;
   expect([(await trailers)[0]["grpc-status"], isWhole]).toEqual(compacts ? ["11", false] : ["0", true]);
   if (isWhole) expect((response.decode(message.subarray(5)) as Json).kvs).toHaveLength(60);
+});
+
+it("lists keep no slice in memory while they wait for their next turn", async () => {
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc") as () => void;
+  const { client, replica, run } = await openServer();
+  await Promise.all(putsOf("k", 2000).map(run));
+  const slices: WeakRef<object>[] = [];
+  const readStale = replica.readStale.bind(replica);
+  replica.readStale = (words, user) => {
+    const outcome = readStale(words, user);
+    const keys = outcome.kind === "reply" ? itemsIn(outcome.reply)[3] : undefined;
+    if (keys?.kind === "array") slices.push(new WeakRef(keys));
+    return outcome;
+  };
+  const lists = Array.from({ length: 10 }, () => client.call("Range", { ...EVERYTHING, serializable: true }));
+  while (slices.length < 2 * lists.length) await setImmediate();
+  collect();
+  const kept = slices.filter((slice) => slice.deref() !== undefined).length;
+  await Promise.all(lists);
+  expect(kept).toBeLessThan(lists.length / 2);
 });
 
 it("a sorted or filtered range in slices equals the same range in a transaction", async () => {
