@@ -53,8 +53,8 @@ class Execution {
   /** The transactions whose comparisons hold. */
   #succeeded: Set<TxnRequest> | undefined;
   #puts = 0;
-  /** The puts into the ranges of pending deletions. */
-  #putsInDeletions = 0;
+  /** The keys that the puts have added to the work of pending deletions. */
+  #deletionWork = 0;
 
   constructor(store: Store, permits: Permits) {
     this.#store = store;
@@ -72,7 +72,7 @@ class Execution {
     // The deadline of a compaction removes two events for each command of a commit. Each put can lead to two events.
     if (this.#puts > 1 && store.hasGarbage) store.removeGarbage(2 * this.#puts);
     // A pending deletion must pass the new keys of its range too. Without this work, steady puts would keep it from ending.
-    if (this.#putsInDeletions > 0) store.continueDeletion(this.#putsInDeletions);
+    if (this.#deletionWork > 0) store.continueDeletion(this.#deletionWork);
     store.save();
     return reply;
   }
@@ -153,7 +153,7 @@ class Execution {
     const lease = keepsLease ? kept.lease : request.lease;
     const before = store.put(key, keepsValue ? store.valueOf(kept) : request.value, lease);
     this.#puts++;
-    if (store.state.deletions.some(({ range }) => contains(range, key))) this.#putsInDeletions++;
+    for (const { range } of store.state.deletions) if (contains(range, key)) this.#deletionWork++;
     return this.#reply(wantsPrevious && before !== undefined ? keyValue(before, store.valueOf(before)) : NULL);
   }
 

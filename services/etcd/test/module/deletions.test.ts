@@ -83,6 +83,11 @@ it("during large deletions and revocations, reads, leases, histories and watches
         for (const { events, range, start } of watches)
           expect(events.length).toBe(model.eventsIn(range, start, events.at(-1)?.after.modRevision ?? 0).length);
       }
+      // The deletions end although each commit adds more keys to their ranges than a step passes.
+      for (let round = 1000; watches[0]!.events.length < model.events.length; round++) {
+        expect(round).toBeLessThan(2000);
+        for (const words of putsOf(`k00279/${round}/`, 8, "v", "LEASE", "7")) run(words);
+      }
       for (const end = driver.time + 60_000; driver.nextDeadline! < end; watcher.run()) {
         driver.time = Math.max(driver.time, driver.nextDeadline!);
         driver.commit([]);
