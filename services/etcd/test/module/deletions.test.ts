@@ -83,6 +83,11 @@ it("during large deletions and revocations, reads, leases, histories and watches
         for (const { events, range, start } of watches)
           expect(events.length).toBe(model.eventsIn(range, start, events.at(-1)?.after.modRevision ?? 0).length);
       }
+      // The deletions end although each commit adds more keys to their ranges than a step passes.
+      for (let round = 1000; watches[0]!.events.length < model.events.length; round++) {
+        expect(round).toBeLessThan(2000);
+        for (const words of putsOf(`k00279/${round}/`, 8, "v", "LEASE", "7")) run(words);
+      }
       for (const end = driver.time + 60_000; driver.nextDeadline! < end; watcher.run()) {
         driver.time = Math.max(driver.time, driver.nextDeadline!);
         driver.commit([]);
@@ -113,6 +118,21 @@ it("a large deletion delays only the watches and the progress that it concerns, 
   watcher.run();
   const names = inside.map(({ after }) => after.key);
   expect([names.length, names, watcher.progress]).toEqual([400, names.toSorted(), [7]]);
+});
+
+it.each([
+  ["a deletion", "ETCD.DELETE k END l LAZY"],
+  ["a revocation", "ETCD.REVOKE 7"],
+])("%s ends although each commit adds more keys to its range than one step passes", (_, line) => {
+  const driver = new EtcdDriver();
+  driver.must("", "ETCD.GRANT 1000 ID 7");
+  driver.commit([...putsOf("k", 800, "v", "LEASE", "7"), ["ETCD.PUT", "kz", "v", "LEASE", "7"]]);
+  const watcher = new Watcher(driver);
+  const events = watcher.add(rangeOf("k", "k1"), 0);
+  driver.commit([line.split(" "), ["ETCD.GRANT", "1000", "ID", "7"]]);
+  for (const round of "1234") driver.commit(putsOf(`k${round}`, 400, "v", "LEASE", "7"));
+  watcher.run();
+  expect([events.length, driver.status("keys")]).toEqual([800, 1600]);
 });
 
 it("a deletion that finds only deleted keys has no revision", () => {
