@@ -146,7 +146,7 @@ export const historyCommands: readonly CommandDefinition[] = [
     flags: ["readonly", "fast"],
     keys: NO_KEYS,
     summary:
-      "Returns the number of keys of an `ETCD.DELETE` with LAZY that has not returned that number; null while the deletion is pending. The store knows the last 256 such deletions.",
+      "Returns the number of keys of an `ETCD.DELETE` with LAZY that has not returned that number; null while the deletion is pending. The store knows the last 256 such deletions. A user gets only the numbers of its own ones.",
     syntax: "ETCD.DELETED revision",
     examples: [
       {

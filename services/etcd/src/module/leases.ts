@@ -145,6 +145,9 @@ export class Leases {
   /** Using a lease affects all its keys. */
   check(permits: Permits, id: ByteString, access: "read" | "write"): void {
     if (id === NO_LEASE || permits.hasAll(access)) return;
+    // The keys of a large lease usually have one prefix, and a check of each key would hold up other clients.
+    const bounds = this.#store.boundsOf(id);
+    if (bounds === undefined || permits.has(bounds, access)) return;
     for (const key of this.#store.keysOf(id)) permits.check(rangeOf(key), access);
   }
 

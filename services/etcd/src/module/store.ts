@@ -5,7 +5,7 @@
 //   G k key               head: the last change of a key, without its value, and links to earlier changes
 //   G a lease key         a key that is attached to a lease
 //   G c, d, l             see leases.ts
-//   G f                   the revisions and the numbers of keys of the last large deletions of ranges
+//   G f                   the revisions, the numbers of keys and the users of the last large deletions of ranges
 // Records of the kind `etcd.history`:
 //   G v position          version: a value, and what the head said of it
 //   G e position          event: the key of a change, and links to earlier changes of that key
@@ -16,6 +16,7 @@
 // separate, so that a scan of the events reads no value. The links between the changes of a key form a skip list: each change is
 // on level 0, each eighth on level 1, and so on. A read at an old revision follows at most eight links of each level, and only
 // those to changes after that revision. So it needs no event below the floor.
+import { packList, SYSTEM, utf8 } from "@quorate/machine";
 import {
   afterPrefix,
   type ByteString,
@@ -67,6 +68,7 @@ const PAGE = 256;
 export const KEYS_PER_STEP = 256;
 const PENDING_MAX = 8;
 const FINISHED_MAX = 256;
+const FINISHED_BYTES_PER_STEP = 32;
 const SOUGHT_KEYS_MAX = 64;
 const POSITION_BYTES = 10;
 const CHANGES_PER_LINK = 8;
@@ -229,6 +231,15 @@ export class Store {
       if (this.state.deletions.length === 0 || this.find(key) !== undefined) yield key;
   }
 
+  /** A range that contains the keys of a lease; undefined if the lease has none. */
+  boundsOf(lease: ByteString): KeyRange | undefined {
+    const from = this.#attachedTo(lease);
+    const [first, last] = [false, true].map(
+      (reverse) => this.records.range({ from, to: afterPrefix(from), reverse, limit: 1 })[0]?.[0].slice(from.length),
+    );
+    return first === undefined ? undefined : { from: first, to: `${last}\0` };
+  }
+
   valueOf({ key, position }: Version): ByteString {
     return this.read(key, position).value;
   }
@@ -344,17 +355,25 @@ export class Store {
     this.state.deletions = later;
     if (this.state.compacted > revision) this.#scheduleRemoval();
     if (lease !== NO_LEASE) return items;
-    const earlier = (this.records.get(`${this.prefix}f`) ?? "").slice(-12 * (FINISHED_MAX - 1));
-    this.records.put(`${this.prefix}f`, earlier + u48(revision) + u48(deletion.count));
+    const finished = [...this.#finished.slice(1 - FINISHED_MAX), u48(revision) + u48(deletion.count) + utf8(deletion.user)];
+    this.records.put(`${this.prefix}f`, packList(finished));
     return items;
   }
 
-  /** The number of keys of a recent large deletion of a range; undefined while the deletion is pending. */
+  get #finished(): readonly ByteString[] {
+    const record = this.records.get(`${this.prefix}f`) ?? packList([]);
+    this.context.meter.chargeScan(record.length, FINISHED_BYTES_PER_STEP);
+    return new Unpacker(record).list();
+  }
+
+  /** The number of keys of a recent large deletion of a range; undefined while it is pending. Only its own user gets the number. */
   deletedCount(revision: number): number | undefined {
     if (this.state.deletions.some((each) => each.revision === revision)) return undefined;
-    for (const from = new Unpacker(this.records.get(`${this.prefix}f`) ?? ""); !from.done; ) {
+    const { user } = this.context;
+    for (const entry of this.#finished) {
+      const from = new Unpacker(entry);
       const [finished, count] = [from.u48(), from.u48()];
-      if (finished === revision) return count;
+      if (finished === revision && (user === SYSTEM || from.rest() === utf8(user))) return count;
     }
     throw errors.unknownDeletion();
   }
@@ -425,10 +444,9 @@ export class Store {
 
   /** A range with the keys that the running command has deleted, and the other keys of the lease. */
   #spanOf(lease: ByteString): KeyRange {
-    const [from, { revision }] = [this.#attachedTo(lease), this.state];
-    const [last] = this.records.range({ from, to: afterPrefix(from), reverse: true, limit: 1 });
+    const { revision } = this.state;
     const [first] = this.changes(revision, 0, revision);
-    return { from: first!.key, to: `${last![0].slice(from.length)}\0` };
+    return { from: first!.key, to: this.boundsOf(lease)!.to };
   }
 
   #postpone(range: KeyRange, lease: ByteString, next: ByteString, count: number): void {

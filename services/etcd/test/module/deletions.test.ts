@@ -192,3 +192,22 @@ it("a tenant far above its quota of bytes completes a large deletion, which leav
   driver.passDeadlines(100);
   expect([driver.as("ann", "ETCD.DELETED 6"), driver.names.length]).toEqual(["(integer) 400", 300]);
 });
+
+it("only the user of a large deletion learns its number of keys", () => {
+  const driver = withKeys(400);
+  driver.must("", `USER.SET root HASH ${HASH} +@all`);
+  driver.must("root", ...["ann", "eve"].map((name) => `USER.SET ${name} HASH ${HASH} +@all`));
+  driver.must("ann", "ETCD.DELETE k END l LAZY");
+  driver.passDeadlines(100);
+  expect(driver.as("ann", "ETCD.DELETED 6")).toBe("(integer) 400");
+  expect(driver.as("eve", "ETCD.DELETED 6")).toContain("is not known");
+});
+
+it("a user whose prefix covers the keys of a large lease revokes it without a check of each key", () => {
+  const driver = withKeys(6000, "LEASE", "7");
+  driver.must("", `USER.SET root HASH ${HASH} +@all`);
+  driver.must("root", `USER.SET ann HASH ${HASH} +@all resetkeys ~k*`, `USER.SET eve HASH ${HASH} +@all resetkeys ~k000*`);
+  driver.must("root", "STEPS.SET 30000");
+  expect(driver.as("eve", "ETCD.REVOKE 7")).toContain("permission denied");
+  expect(driver.as("ann", "ETCD.REVOKE 7")).toMatch(/^\(integer\)/);
+});
