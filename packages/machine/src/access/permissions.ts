@@ -60,8 +60,9 @@ export class Permissions {
     const { enabled, tenant } = this.user;
     let furthest: Progress | undefined;
     if (enabled && (tenant === 0 || command.isForTenants)) {
+      const names = namesOf(command, words);
       for (const selector of this.#selectors) {
-        if (!selector.permitsCommand(command, words)) continue;
+        if (!selector.permitsCommand(names, words)) continue;
         const progress = selector.checkArguments(command, words, steps);
         if (progress === undefined) return undefined;
         if (furthest === undefined || progress.at > furthest.at) furthest = progress;
@@ -88,9 +89,8 @@ export class Permissions {
 
   /** Whether one selector permits the command, and has this permission for the key. */
   permitsKey(command: KnownCommand, key: ByteString, access: KeyAccess, steps: Steps = new UnpaidSteps()): boolean {
-    return this.#selectors.some(
-      (each) => each.permitsCommand(command, NO_WORDS) && each.permitsKey(key, access, steps),
-    );
+    const names = namesOf(command, NO_WORDS);
+    return this.#selectors.some((each) => each.permitsCommand(names, NO_WORDS) && each.permitsKey(key, access, steps));
   }
 
   get readsAllKeys(): boolean {
@@ -103,13 +103,30 @@ function nameOf(command: KnownCommand, words: Arguments): string {
   return command.rules?.alias ?? (subcommand === "" ? name : `${name}|${subcommand}`);
 }
 
-/** Whether these rules for commands permit the command. Users and panels have such rules. */
-export function rulesPermit(rules: readonly ByteString[], command: KnownCommand, words: Arguments = NO_WORDS): boolean {
-  const name = command.name.toLowerCase();
+/** What rules can call the command, besides `@all` and its name with a first argument. Its own name comes first. */
+function coveringNames(command: KnownCommand, words: Arguments): readonly string[] {
   const categories = ruleCategories(command, subcommandOf(command, words)).map((category) => `@${category}`);
   const alias = command.rules?.alias;
   const aliases = alias === undefined ? [] : [alias, alias.split("|")[0]!];
-  return lastRulePermits(rules, [name, `${name}|${firstArgument(words)}`, ...categories, ...aliases]);
+  return [command.name.toLowerCase(), ...categories, ...aliases];
+}
+
+/** For the commands without subcommands. All users share it, so a user takes no memory for the commands that it has run. */
+const knownNames = new WeakMap<KnownCommand, readonly string[]>();
+
+function namesOf(command: KnownCommand, words: Arguments): readonly string[] {
+  let names = knownNames.get(command);
+  if (names !== undefined) return names;
+  // The categories come from the module, and only a replica without the answer asks for them.
+  names = uncounted(() => coveringNames(command, words));
+  if (command.subcommands === undefined) knownNames.set(command, names);
+  return names;
+}
+
+/** Whether these rules for commands permit the command. Users and panels have such rules. */
+export function rulesPermit(rules: readonly ByteString[], command: KnownCommand, words: Arguments = NO_WORDS): boolean {
+  const names = coveringNames(command, words);
+  return lastRulePermits(rules, [...names, `${names[0]}|${firstArgument(words)}`]);
 }
 
 const lastRulePermits = (rules: readonly ByteString[], names: readonly string[]): boolean =>
@@ -181,14 +198,18 @@ class CompiledSelector {
   readonly #hasAllKeys: boolean;
   /** The commands that a rule names with a first argument. */
   readonly #withArgument: ReadonlySet<string>;
-  /** For the commands whose arguments do not count. */
-  readonly #decided = new WeakMap<KnownCommand, boolean>();
+  /** The position of the last rule with each name. No budget counts the check of a command, so it must not read all rules. */
+  readonly #positions: ReadonlyMap<string, number>;
+  /** That of the last rule for `@all`. */
+  readonly #allAt: number;
 
   constructor(selector: Selector) {
     const { channels, commands, keys } = selector;
     this.#selector = selector;
     this.#hasAllKeys = keys.includes(ALL_KEYS_RULE);
     this.#withArgument = new Set(commands.flatMap((rule) => /^.(.*?)\|/.exec(rule)?.[1] ?? []));
+    this.#positions = new Map(commands.map((rule, at) => [rule.slice(1), at]));
+    this.#allAt = this.#positions.get("@all") ?? -1;
     this.dependsOnArguments = commands.join() !== "+@all" || !this.#hasAllKeys || !channels.includes(ALL_CHANNELS_RULE);
     this.permitsAdministration = lastRulePermits(commands, ["@admin", "@dangerous", "@slow"]);
   }
@@ -206,14 +227,17 @@ class CompiledSelector {
     return this.#compiledChannels;
   }
 
-  permitsCommand(command: KnownCommand, words: Arguments): boolean {
-    let isPermitted = this.#decided.get(command);
-    if (isPermitted !== undefined) return isPermitted;
-    // The categories come from the module, and only a replica without the answer asks for them.
-    isPermitted = uncounted(() => rulesPermit(this.#selector.commands, command, words));
-    const isNamedInParts = command.subcommands !== undefined || this.#withArgument.has(command.name.toLowerCase());
-    if (!isNamedInParts) this.#decided.set(command, isPermitted);
-    return isPermitted;
+  /** `names` is the result of `namesOf`. */
+  permitsCommand(names: readonly string[], words: Arguments): boolean {
+    const { commands } = this.#selector;
+    let last = this.#allAt;
+    if (last < commands.length - 1) {
+      const positions = this.#positions;
+      for (const name of names) last = Math.max(last, positions.get(name) ?? -1);
+      if (this.#withArgument.has(names[0]!))
+        last = Math.max(last, positions.get(`${names[0]}|${firstArgument(words)}`) ?? -1);
+    }
+    return last >= 0 && commands[last]![0] === "+";
   }
 
   checkArguments(command: KnownCommand, words: Arguments, steps: Steps): Progress | undefined {
