@@ -213,11 +213,13 @@ export class DerivedIndexes {
   }
 
   /** Emits a change record, and returns the work in steps. The command pays for it as for a stored record. */
-  addChangeRecord({ id }: DerivedIndex, words: readonly ByteString[]): number {
+  addChangeRecord({ id, output }: DerivedIndex, words: readonly ByteString[]): number {
     const { budget } = this.#parts;
     let bytes = 0;
     for (const word of words) bytes += word.length + CHANGE_RECORD_WORD_BYTES;
     budget.write(bytes);
+    // The end of the commit copies the record. The share of a passive capture already leaves room for that.
+    if (output === undefined && budget.isInCommand) budget.tally.hold(bytes);
     budget.step(words.length >>> 1);
     this.changeRecordBytes += bytes;
     if (budget.countsGrowth) budget.grownBytes += bytes;
