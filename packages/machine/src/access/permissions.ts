@@ -111,7 +111,7 @@ function coveringNames(command: KnownCommand, words: Arguments): readonly string
   return [command.name.toLowerCase(), ...categories, ...aliases];
 }
 
-/** For the commands without subcommands. All users share it, so a user takes no memory for the commands that it has run. */
+/** For the commands without subcommands. All users share it, so a check leaves nothing in a user's memory. */
 const knownNames = new WeakMap<KnownCommand, readonly string[]>();
 
 function namesOf(command: KnownCommand, words: Arguments): readonly string[] {
@@ -198,7 +198,7 @@ class CompiledSelector {
   readonly #hasAllKeys: boolean;
   /** The commands that a rule names with a first argument. */
   readonly #withArgument: ReadonlySet<string>;
-  /** The position of the last rule with each name. No budget counts the check of a command, so it must not read all rules. */
+  /** The position of the last rule with each name. No budget counts a check, so it must not read all rules. */
   readonly #positions: ReadonlyMap<string, number>;
   /** That of the last rule for `@all`. */
   readonly #allAt: number;
