@@ -54,6 +54,7 @@ export { listOf } from "./list-of.ts";
 export { type Logger, SILENT } from "./log.ts";
 export { invitedName, JOIN_TOKEN_MS, memberCommand } from "./member-command.ts";
 export { MemberUrls } from "./member-urls.ts";
+export type { ReadOrigin } from "./replica-api.ts";
 export {
   type CommitListener,
   type Identity,
@@ -87,4 +88,3 @@ export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting 
 export { SiteGuard } from "./site-guard.ts";
 export { onInput } from "./socket-input.ts";
 export { isPassingRefusal, OPENING_MS, Opening, repeatRefused } from "./waiting.ts";
-export type { ReadOrigin } from "./replica-api.ts";

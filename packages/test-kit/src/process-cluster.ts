@@ -239,7 +239,9 @@ export class ProcessCluster {
     const { digestsCounts, etcd, flags, readyMs } = this.#parts;
     const servers = SERVERS.filter((name) => etcd || name !== "etcd");
     const otherNode = digestsCounts && index % 2 === 1 ? process.env["QUORATE_OTHER_NODE"] : undefined;
-    const command = this.#parts.command.with(0, otherNode ?? process.execPath).with(-1, entry ?? this.#parts.command.at(-1)!);
+    const command = this.#parts.command
+      .with(0, otherNode ?? process.execPath)
+      .with(-1, entry ?? this.#parts.command.at(-1)!);
     const path = join(this.directoryOf(index), "log.jsonl");
     const log = openSync(path, "a");
     const child = spawnGuarded(

@@ -1,6 +1,5 @@
 // Drives the engine's supervisor for one replica: gives it the commands and reads of clients, and reports its status.
 
-import { type ReadOrigin } from "@quorate/server";
 import type { ExplainReport, GraphRound } from "@quorate/client/api";
 import {
   type BlockRef,
@@ -38,6 +37,7 @@ import {
   type Logger,
   type Outcome,
   PAUSE_MS_MAX,
+  type ReadOrigin,
   type RefusalReason,
   Resubmissions,
   type Submission,

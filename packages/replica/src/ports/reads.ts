@@ -162,7 +162,14 @@ class ClientRead implements Read {
   /** Time of the first attempt. Later attempts do not wait for later deadlines. */
   wall: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(reads: Reads, words: Words, user: string, answer: (outcome: Outcome) => void, since: Millis, origin: ReadOrigin | undefined) {
+  constructor(
+    reads: Reads,
+    words: Words,
+    user: string,
+    answer: (outcome: Outcome) => void,
+    since: Millis,
+    origin: ReadOrigin | undefined,
+  ) {
     this.#reads = reads;
     this.words = words;
     this.user = user;

@@ -54,7 +54,8 @@ describe("a connection with many slow reads", () => {
       refusal: () => ({ kind: "refused" }),
     } as unknown as ReadsOptions);
     const origin = { isClosed: false };
-    const add = (key: string, from = origin): void => reads.add([bytesOf(key)], ({ kind }) => answers.push(kind), "", from);
+    const add = (key: string, from = origin): void =>
+      reads.add([bytesOf(key)], ({ kind }) => answers.push(kind), "", from);
     for (const key of ["slow1", "slow2", "fast3", "slow4"]) add(key);
     add("other", { isClosed: false });
     const release = (count: number): void => {

@@ -16,18 +16,20 @@
 // separate, so that a scan of the events reads no value. The links between the changes of a key form a skip list: each change is
 // on level 0, each eighth on level 1, and so on. A read at an old revision follows at most eight links of each level, and only
 // those to changes after that revision. So it needs no event below the floor.
-import { packList, SYSTEM, utf8 } from "@quorate/machine";
 import {
   afterPrefix,
   type ByteString,
   type CommandContext,
   type Entry,
   type HostRecords,
+  packList,
   type RecordKind,
   readU48,
+  SYSTEM,
   sized,
   Unpacker,
   u48,
+  utf8,
   varint,
 } from "@quorate/machine";
 import { type Deletion, packDeletions, unpackDeletions } from "./deletions.ts";
@@ -234,8 +236,8 @@ export class Store {
   /** A range that contains the keys of a lease; undefined if the lease has none. */
   boundsOf(lease: ByteString): KeyRange | undefined {
     const from = this.#attachedTo(lease);
-    const [first, last] = [false, true].map(
-      (reverse) => this.records.range({ from, to: afterPrefix(from), reverse, limit: 1 })[0]?.[0].slice(from.length),
+    const [first, last] = [false, true].map((reverse) =>
+      this.records.range({ from, to: afterPrefix(from), reverse, limit: 1 })[0]?.[0].slice(from.length),
     );
     return first === undefined ? undefined : { from: first, to: `${last}\0` };
   }
@@ -355,7 +357,10 @@ export class Store {
     this.state.deletions = later;
     if (this.state.compacted > revision) this.#scheduleRemoval();
     if (lease !== NO_LEASE) return items;
-    const finished = [...this.#finished.slice(1 - FINISHED_MAX), u48(revision) + u48(deletion.count) + utf8(deletion.user)];
+    const finished = [
+      ...this.#finished.slice(1 - FINISHED_MAX),
+      u48(revision) + u48(deletion.count) + utf8(deletion.user),
+    ];
     this.records.put(`${this.prefix}f`, packList(finished));
     return items;
   }

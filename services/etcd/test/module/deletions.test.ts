@@ -206,7 +206,11 @@ it("only the user of a large deletion learns its number of keys", () => {
 it("a user whose prefix covers the keys of a large lease revokes it without a check of each key", () => {
   const driver = withKeys(6000, "LEASE", "7");
   driver.must("", `USER.SET root HASH ${HASH} +@all`);
-  driver.must("root", `USER.SET ann HASH ${HASH} +@all resetkeys ~k*`, `USER.SET eve HASH ${HASH} +@all resetkeys ~k000*`);
+  driver.must(
+    "root",
+    `USER.SET ann HASH ${HASH} +@all resetkeys ~k*`,
+    `USER.SET eve HASH ${HASH} +@all resetkeys ~k000*`,
+  );
   driver.must("root", "STEPS.SET 30000");
   expect(driver.as("eve", "ETCD.REVOKE 7")).toContain("permission denied");
   expect(driver.as("ann", "ETCD.REVOKE 7")).toMatch(/^\(integer\)/);
