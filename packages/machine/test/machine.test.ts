@@ -476,7 +476,7 @@ describe("the store", () => {
         driver.time += 40 * 24 * 3_600_000;
         for (let commits = 0; commits < 200; commits++) driver.commit([]);
         // The other three records are the audit trail, with its one entry of the flush.
-        const trail = ["qn\0audit", expect.stringContaining("auditea"), expect.stringContaining("auditta")];
+        const trail = ["qn\0audit", expect.stringContaining("auditef"), expect.stringContaining("audittf")];
         expect(driver.entries().map(([key]) => key)).toEqual(["!", "m", ...trail]);
         expect(driver.nextDeadline).toBeUndefined();
         expect(driver.machine.scrub()).toBe(true);
