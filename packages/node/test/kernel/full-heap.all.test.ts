@@ -5,9 +5,8 @@ import { ALLOCATED_BYTES_MIN, cacheBytesFor, DEFAULT_LIMITS, heapBytesFor } from
 import { configOf, POSTPONED, printReply } from "@quorate/machine";
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
-import { readSettings } from "../../../../services/ledger/src/genesis.ts";
-import { createLedgerModule } from "../../../../services/ledger/src/module/index.ts";
-import { CHAIN_ID, Wallet, word } from "../../../../services/ledger/test/wallet.ts";
+import { moduleFor } from "../../../../services/ledger/test/module/driver.ts";
+import { Wallet, word } from "../../../../services/ledger/test/wallet.ts";
 import type { Words } from "./examples.ts";
 import { OffHeapStore } from "./off-heap-store.ts";
 import { runaway } from "./runaway.counted.ts";
@@ -33,7 +32,7 @@ function ledgerWithLargeContracts() {
   const allocations = Object.fromEntries(times(CONTRACTS, (at) => [addressOf(1 + at), codeOf(at)]));
   // Calls the contracts from the number in the first word of its input down to 1.
   allocations[addressOf(0)] = { code: "0x5f355b5f5f5f5f5f85611000015af150600190038060025700" };
-  return createLedgerModule(readSettings({ chainId: CHAIN_ID, allocations }));
+  return moduleFor([new Wallet(1)], { allocations });
 }
 
 it("the full caches, the largest commit and a query during it fit into the smallest heap together", () => {
