@@ -161,7 +161,7 @@ class Run {
     console.error(JSON.stringify(row));
   }
 
-  /** In the order of the keys, which is the cheapest one. */
+  /** Writes all keys in sorted order, because that is the cheapest way to fill the store. */
   async #fill(): Promise<void> {
     const { keys, valueBytes } = this.#progress;
     const keysPerCommand = Math.floor(MSET_BYTES / (keyOf(0).length + valueBytes)) || 1;

@@ -69,7 +69,7 @@ export class Reads {
   run(read: ClientRead): void {
     const { failed, runtime } = this.#options;
     const { origin } = read;
-    // Before it waits, so that one commit serves all reads that are behind an overdue one.
+    // The time is set before the read waits, so that one commit serves all reads behind an overdue read.
     read.wall = Math.min(read.wall, runtime.time);
     const waiting = origin === undefined || this.#waiting.size === 0 ? undefined : this.#waiting.get(origin);
     if (waiting !== undefined) {

@@ -18,7 +18,7 @@ export interface KnownUser extends User {
 
 export class UserDirectory {
   readonly #replica: ReplicaApi;
-  /** Also has unknown names. */
+  /** The users by name. An unknown name is cached too, so that a repeated attempt needs no query. */
   readonly #users = new UserCache<KnownUser | undefined>();
   #revisionIndex = -1;
   #revision: number | undefined;
