@@ -162,6 +162,7 @@ export { isLease } from "./features/locks/leases.ts";
 export { checkJoin } from "./features/members/commands.ts";
 export { PART } from "./features/parts/commands.ts";
 export { PARTS_MAX } from "./features/parts/parts.ts";
+export { EXPIRED } from "./features/replies/replay.ts";
 export { type UserChange, userChanges } from "./features/users/commands.ts";
 export { ballotMessage } from "./features/votes/signature.ts";
 export type { Collection } from "./keys/collection.ts";

@@ -1,4 +1,4 @@
-import { byteString, bytesOf, POSTPONED } from "@quorate/machine";
+import { byteString, bytesOf, EXPIRED, POSTPONED } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { Driver, encoded } from "@quorate/test-kit/driver";
 import fc from "fast-check";
@@ -20,17 +20,25 @@ function replicaWith(room: number) {
     now: () => clock.now,
     pausedMs: () => 4000,
   });
-  const commit = (count: number): void => {
+  /** The commands for which `isLate` holds expire. */
+  const commit = (count: number, isLate = (_: Submission): boolean => false): void => {
     const { machine, time } = driver;
     const block = log.splice(0, count);
-    const payload = block.map(({ submission }) => encoded(submission.words.map(byteString)));
+    const payload = block.map(({ submission }) =>
+      encoded(submission.words.map(byteString), isLate(submission) ? { notAfter: 0 } : {}),
+    );
     const { replies } = machine.apply({ index: machine.index + 1, time, chainDigest: "" }, [
       { author: 0, timestamp: time, payload },
     ]);
     for (const [at, { answer, submission }] of block.entries()) {
       const reply = replies[0]![at]!;
+      const outcome: Outcome = { kind: "reply", reply, index: machine.index, block: undefined };
       if (reply === POSTPONED) resubmissions.postponed(submission, answer, 0);
-      else answer({ kind: "reply", reply, index: machine.index, block: undefined });
+      else if (reply === EXPIRED) resubmissions.expired(submission, answer, 0, outcome);
+      else {
+        resubmissions.ended(submission);
+        answer(outcome);
+      }
     }
   };
   const origins = [{}, {}, {}];
@@ -76,6 +84,52 @@ it("postponed commands, and those that find the queue full, are applied once, in
     }),
     { numRuns: scaled({ small: 40, all: 1000 }) },
   );
+});
+
+it("commands that expire during a pause are applied at most once, and never after a later command of their origin", () => {
+  useFakeTimers();
+  const step = fc.oneof(
+    fc.tuple(fc.nat(2), fc.boolean()),
+    fc.record({ count: fc.integer({ min: 1, max: 5 }), lateCount: fc.nat(5) }),
+  );
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 40, size: "max" }), fc.constantFrom(3, 100), (steps, room) => {
+      const { commit, log, outcomes, resubmissions, submit } = replicaWith(room);
+      for (const each of steps) {
+        if (Array.isArray(each)) submit(...each);
+        else {
+          let left = each.lateCount;
+          commit(each.count, ({ origin }) => origin !== undefined && left-- > 0);
+        }
+      }
+      for (; log.length > 0 || resubmissions.isWaiting; vi.runOnlyPendingTimers()) commit(100);
+      const lengths = [0, 0, 0];
+      for (const { origin, outcome } of outcomes) {
+        if (outcome?.kind !== "reply" || outcome.reply !== EXPIRED)
+          expect(outcome).toMatchObject({ reply: { kind: "integer", value: ++lengths[origin]! } });
+      }
+    }),
+    { numRuns: scaled({ small: 40, all: 1000 }) },
+  );
+});
+
+it("an expired command gets the time of the pauses, up to its limit, unless it was overtaken", () => {
+  const { commit, log, outcomes, submit } = replicaWith(100);
+  for (const origin of [0, 0, 1, 1, 2]) submit(origin, false);
+  commit(3, () => true);
+  commit(1);
+  commit(1, () => true);
+  commit(1);
+  expect(log.map(({ submission }) => submission.notAfter)).toEqual([4000, 4000, 4000]);
+  commit(2);
+  for (let count = 0; count < 10; count++) commit(1, ({ origin }) => origin !== undefined);
+  expect(outcomes.map(({ outcome }) => outcome?.kind === "reply" && outcome.reply)).toMatchObject([
+    { value: 1 },
+    { value: 2 },
+    EXPIRED,
+    { value: 1 },
+    EXPIRED,
+  ]);
 });
 
 it("a pipeline of large commands delays the command of another origin by one of them", () => {

@@ -8,6 +8,10 @@
 // `RESUME`, and holds new commands back. When `RESUME` has its reply, all earlier commands have theirs, and the replica submits
 // the postponed commands and the new ones. Origins that have caused a postponement come last, so that they do not delay the others
 // by one large command after the other.
+//
+// A command in the log can expire while the replica runs a large command, although its client still waits. It is submitted again in
+// the same way, with more time. The machine does not hold later commands back for it. So it keeps its error if a later command of
+// its origin has gone through.
 import type { Millis } from "@quorate/core";
 import { bytesOf, heldBytes, RESUME } from "@quorate/machine";
 import { HELD_BYTES_MAX } from "./client-memory.ts";
@@ -16,7 +20,7 @@ import type { Outcome, RefusalReason, Submission } from "./replica-api.ts";
 type Answer = (outcome: Outcome) => void;
 
 export interface ResubmissionOptions {
-  /** Writes a command to the log. If the machine postpones the command, the caller passes it to `postponed`. */
+  /** Writes a command to the log. The caller reports the result to `postponed`, `expired` or `ended`. */
   send(submission: Submission, answer: Answer): void;
   /** Monotonic time. */
   now(): Millis;
@@ -50,6 +54,8 @@ export class Resubmissions {
   /** `postponing`: `RESUME` is not submitted yet. `resuming`: it has no reply yet. `sending`: waiting commands are left. */
   #state: "idle" | "postponing" | "resuming" | "sending" = "idle";
   #postponed: Waiting[] = [];
+  /** By origin: the postponed commands that have expired, with the outcome that says so. */
+  readonly #expired = new Map<object, Map<Waiting, Outcome>>();
   /** They follow the postponed commands. */
   #held: Waiting[] = [];
   /** So many at the start of `#held` have left already. */
@@ -83,9 +89,38 @@ export class Resubmissions {
   }
 
   postponed(submission: Submission, answer: Answer, since: Millis): void {
-    this.#postponed.push({ submission, answer, since, refusedAt: Infinity });
-    if (this.#state === "postponing" || this.#state === "resuming") return;
-    this.#causes.set(submission.origin ?? this, ++this.#postponements);
+    if (!this.#isCollecting) this.#causes.set(submission.origin ?? this, ++this.#postponements);
+    this.#collect({ submission, answer, since, refusedAt: Infinity });
+  }
+
+  /** Submits an expired command again if large commands have used some of its time. Otherwise `outcome` is its answer. */
+  expired(submission: Submission, answer: Answer, since: Millis, outcome: Outcome): void {
+    const waiting = { submission, answer, since, refusedAt: Infinity };
+    if (this.#extended(waiting).notAfter === submission.notAfter) {
+      answer(outcome);
+      return;
+    }
+    const origin = submission.origin ?? this;
+    this.#expired.set(origin, (this.#expired.get(origin) ?? new Map()).set(waiting, outcome));
+    this.#collect(waiting);
+  }
+
+  /** A command may have been applied. So the expired commands that its origin has sent before it must not follow. */
+  ended({ origin = this }: Submission): void {
+    const overtaken = this.#expired.size === 0 ? undefined : this.#expired.get(origin);
+    if (overtaken === undefined) return;
+    this.#expired.delete(origin);
+    this.#postponed = this.#postponed.filter((waiting) => !overtaken.has(waiting));
+    for (const [{ answer }, outcome] of overtaken) answer(outcome);
+  }
+
+  get #isCollecting(): boolean {
+    return this.#state === "postponing" || this.#state === "resuming";
+  }
+
+  #collect(waiting: Waiting): void {
+    this.#postponed.push(waiting);
+    if (this.#isCollecting) return;
     this.#state = "postponing";
     this.#proceed();
   }
@@ -105,6 +140,7 @@ export class Resubmissions {
   #takeAll(): readonly Waiting[] {
     const all = this.#postponed.concat(this.#held.slice(this.#sentCount));
     this.#postponed = [];
+    this.#expired.clear();
     this.#held = [];
     this.#sentCount = 0;
     this.#heldBytes = 0;

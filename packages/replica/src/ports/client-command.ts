@@ -1,6 +1,6 @@
 // Turns the engine's result for a command of a client into its outcome.
 import type { BlockRef, CommitIndex, Millis } from "@quorate/core";
-import { POSTPONED, type Reply } from "@quorate/machine";
+import { EXPIRED, POSTPONED, type Reply } from "@quorate/machine";
 import type { Outcome, Resubmissions, Submission } from "@quorate/server";
 import type { InstanceOptions } from "./instance-options.ts";
 import type { CommandTicket } from "./machine.ts";
@@ -32,14 +32,17 @@ export class ClientCommand implements CommandTicket {
   }
 
   reply(reply: Reply, index: CommitIndex, block: BlockRef): void {
-    if (reply !== POSTPONED) this.finish({ kind: "reply", reply, index, block });
+    const { observer, resubmissions } = this.#options;
+    if (reply === POSTPONED) {
+      observer.postponed();
+      resubmissions.postponed(this.#submission, (outcome) => this.#answer(this.#certain(outcome)), this.#since);
+      return;
+    }
+    const outcome: Outcome = { kind: "reply", reply, index, block };
+    if (reply !== EXPIRED) this.finish(outcome);
     else {
-      this.#options.observer.postponed();
-      this.#options.resubmissions.postponed(
-        this.#submission,
-        (outcome) => this.#answer(this.#certain(outcome)),
-        this.#since,
-      );
+      const answer = (last: Outcome): void => (last === outcome ? this.finish(last) : this.#answer(last));
+      resubmissions.expired(this.#submission, answer, this.#since, outcome);
     }
   }
 
@@ -59,7 +62,8 @@ export class ClientCommand implements CommandTicket {
   }
 
   finish(outcome: Outcome): void {
-    const { clock, observer } = this.#options;
+    const { clock, observer, resubmissions } = this.#options;
+    if (outcome.kind !== "refused") resubmissions.ended(this.#submission);
     observer.answered(outcome.kind, clock.monotonic() - this.#since);
     this.#answer(outcome);
   }

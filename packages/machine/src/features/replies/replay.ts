@@ -12,11 +12,14 @@ import { SHORT_REPLY_BYTES } from "../../run/stages/reply-budget.ts";
 import { refusal, type Stage, type Work } from "../../run/work.ts";
 import { type Session, Sessions } from "./sessions.ts";
 
+/** The reply to a command without a number whose time has passed. A script can return the same words, but not this object. */
+export const EXPIRED: ErrorReply = errors.commandExpired.reply();
+
 export const replay: Stage<Runner> = (work, context, next) => {
   if (work.logged === undefined) return next(work);
   const { notAfter, session: numbering } = work.logged.command;
   const isLate = notAfter < context.time;
-  if (numbering === undefined) return isLate ? refusal(errors.commandExpired.reply()) : next(work);
+  if (numbering === undefined) return isLate ? refusal(EXPIRED) : next(work);
   context.savepoints.mark();
   const sessions = new Sessions(context);
   const session = sessions.read(utf8(numbering.id));
