@@ -27,6 +27,8 @@ const WORDS = {
 
   keyTooLong: "INVALID a key or the name of a role has more than {0} bytes; use a shorter one",
   tooManyDeletions: "OVERLOADED {0} large deletions are pending; the command was not applied; send it again later",
+  coveredByDeletion:
+    "OVERLOADED a large deletion of these keys is pending; the command was not applied; send it again later",
   unknownDeletion: "UNAVAILABLE the number of keys of this deletion is not known; only recent large deletions have one",
   tooManyRoles: "EXHAUSTED at most {0} roles may exist, with {1} permissions each, and a user may have {2}; remove one",
   notReadOnly: "INVALID ETCD.TXN_RO runs only RANGE and TXN; use ETCD.TXN",

@@ -121,11 +121,12 @@ export class Leases {
     for (const [key] of entriesOf(this.#store.records, this.#ends, EVERY_END)) {
       const leftMs = Math.max(0, readU48(key, 0) + pausedMs - time);
       const isImporting = state.phase !== "serving";
-      if (leftMs > 0 || items >= itemsMax || isImporting || this.#store.isBusy) {
+      const id = key.slice(END_BYTES);
+      if (leftMs > 0 || items >= itemsMax || isImporting || this.#store.isBusy || this.#store.isCovered(ALL_KEYS, id)) {
         this.#setClock({ pausedMs, tickAt: time + (isImporting ? IMPORT_PAUSE_MS : untilTick(leftMs)) });
         break;
       }
-      items += 1 + this.revoke(this.existing(key.slice(END_BYTES)));
+      items += 1 + this.revoke(this.existing(id));
     }
     return items;
   }

@@ -3,6 +3,7 @@
 // Records of the kind `etcd`:
 //   s                     the revisions and the settings
 //   G k key               head: the last change of a key, without its value, and links to earlier changes
+//   G t key               the head of a deleted key, until a compaction. It is apart, so that a scan of the present keys passes none.
 //   G a lease key         a key that is attached to a lease
 //   G c, d, l             see leases.ts
 //   G f                   the revisions, the numbers of keys and the users of the last large deletions of ranges
@@ -69,6 +70,8 @@ const PAGE = 256;
 /** A deletion writes the events of this many keys in its command, and in each later commit. That takes about 10 ms. */
 export const KEYS_PER_STEP = 256;
 const PENDING_MAX = 8;
+/** A deletion passes at most so many keys that pending deletions cover, before it has found a key of its own. */
+const COVERED_KEYS_MAX = 4 * KEYS_PER_STEP;
 const FINISHED_MAX = 256;
 const FINISHED_BYTES_PER_STEP = 32;
 const SOUGHT_KEYS_MAX = 64;
@@ -181,6 +184,17 @@ export class Store {
     return this.state.deletions.length >= PENDING_MAX;
   }
 
+  /** Whether a deletion must wait, because its range or lease begins with many keys that pending deletions have not reached. */
+  isCovered(range: KeyRange, lease: ByteString): boolean {
+    if (this.state.deletions.length === 0) return false;
+    let seen = 0;
+    for (const key of this.#candidates(range, lease)) {
+      if (this.find(key) !== undefined) return false;
+      if (++seen > COVERED_KEYS_MAX) return true;
+    }
+    return false;
+  }
+
   get bytes(): { readonly current: number; readonly history: number } {
     return { current: this.records.usageOf(0).bytes, history: this.#history.usageOf(0).bytes };
   }
@@ -220,7 +234,10 @@ export class Store {
       const found = this.find(range.from, revision);
       if (found !== undefined) yield found;
     } else if (!isEmpty(range)) {
-      for (const [key, record] of entriesOf(this.records, `${this.prefix}k`, range)) {
+      const present = entriesOf(this.records, `${this.prefix}k`, range);
+      const heads =
+        revision < this.state.revision ? merged(present, entriesOf(this.records, `${this.prefix}t`, range)) : present;
+      for (const [key, record] of heads) {
         const head = unpackHead(key, record);
         yield this.#at(head, revision) ?? deletedAt(key, head.last.position);
       }
@@ -262,7 +279,7 @@ export class Store {
   seek(range: KeyRange, first: number): number {
     let [next, count] = [this.pendingIn(range, first)?.revision ?? Math.max(first, this.state.revision + 1), 0];
     if (first > this.state.revision) return next;
-    for (const key of this.#candidates(range, NO_LEASE)) {
+    for (const key of this.#keysWithHeads(range)) {
       if (++count > SOUGHT_KEYS_MAX) return first;
       const head = this.#head(key);
       next = Math.min(next, (head && this.#firstChangeAfter(head, first - 1)?.revision) ?? next);
@@ -312,7 +329,7 @@ export class Store {
     const position = positionOf(fields.modRevision, this.state.keyCount++);
     const last = { ...fields, position, valueBytes: value.length };
     this.#history.put(`${this.prefix}v${position}`, packVersion(last) + value);
-    this.records.put(`${this.prefix}k${last.key}`, packHead({ last, count: 1, links: position }));
+    this.records.put(this.#headKey(last.key, true), packHead({ last, count: 1, links: position }));
     this.#moveKey(last.key, NO_LEASE, last.lease);
     this.context.access.audit("etcd.put", last.key);
   }
@@ -328,6 +345,7 @@ export class Store {
    * their events; with further ones, the deletion is pending.
    */
   deleteLazily(range: KeyRange, lease: ByteString = NO_LEASE): number {
+    if (this.isCovered(range, lease)) throw errors.coveredByDeletion();
     let [count, seen] = [0, 0];
     for (const key of this.#candidates(range, lease)) {
       // Only a deletion that has found a key gets a revision.
@@ -407,7 +425,7 @@ export class Store {
       if (items >= itemsMax) return items;
       this.#history.delete(`${this.prefix}e${position}`);
       if (replaced !== "") this.#history.delete(`${this.prefix}v${replaced}`);
-      if (isDeletion && this.#head(key)?.last.position === position) this.records.delete(`${this.prefix}k${key}`);
+      if (isDeletion && this.#head(key)?.last.position === position) this.records.delete(this.#headKey(key, false));
       items += 1 + Math.floor(replacedBytes / BYTES_PER_ITEM);
     }
     state.oldest = end;
@@ -440,7 +458,14 @@ export class Store {
     this.records.setDeadline(COMPACTION, u48(floor), this.context.start + COMPACTION_DELAY_MS);
   }
 
-  /** The keys of a range that may have a head, or that are attached to the lease. */
+  /** The keys of a range that may have a head, in no order. */
+  *#keysWithHeads(range: KeyRange): Generator<ByteString> {
+    yield* this.#candidates(range, NO_LEASE);
+    if (!isOneKey(range) && !isEmpty(range))
+      for (const [key] of entriesOf(this.records, `${this.prefix}t`, range)) yield key;
+  }
+
+  /** The keys of a range that may exist, or that are attached to the lease. */
   *#candidates(range: KeyRange, lease: ByteString): Generator<ByteString> {
     const prefix = lease === NO_LEASE ? `${this.prefix}k` : this.#attachedTo(lease);
     if (isOneKey(range) && lease === NO_LEASE) yield range.from;
@@ -503,13 +528,18 @@ export class Store {
     const facts = varint(Number(exists) + 2 * Number(existed)) + varint(last?.valueBytes ?? 0);
     this.#history.put(`${this.prefix}e${position}`, facts + sized(links.slice(0, own.length)) + key);
     const next = { last: after, count: count + 1, links: own + links.slice(own.length) };
-    this.records.put(`${this.prefix}k${key}`, packHead(next));
+    if (last !== undefined && exists !== existed) this.records.delete(this.#headKey(key, existed));
+    this.records.put(this.#headKey(key, exists), packHead(next));
     this.#moveKey(key, last?.lease ?? NO_LEASE, after.lease);
     this.state.keyCount += Number(exists) - Number(existed);
   }
 
+  #headKey(key: ByteString, exists: boolean): ByteString {
+    return `${this.prefix}${exists ? "k" : "t"}${key}`;
+  }
+
   #head(key: ByteString): Head | undefined {
-    const record = this.records.get(`${this.prefix}k${key}`);
+    const record = this.records.get(this.#headKey(key, true)) ?? this.records.get(this.#headKey(key, false));
     return record === undefined ? undefined : unpackHead(key, record);
   }
 
@@ -561,6 +591,16 @@ export function* entriesOf(records: HostRecords, prefix: ByteString, range: KeyR
     if (page.length < limit) return;
     from = `${page.at(-1)![0]}\0`;
   }
+}
+
+/** The entries of two ordered sequences that share no key, in order. */
+function* merged(one: Generator<Entry>, other: Generator<Entry>): Generator<Entry> {
+  let waiting = other.next();
+  for (const entry of one) {
+    for (; waiting.done !== true && waiting.value[0] < entry[0]; waiting = other.next()) yield waiting.value;
+    yield entry;
+  }
+  for (; waiting.done !== true; waiting = other.next()) yield waiting.value;
 }
 
 const positionOf = (revision: number, number: number): ByteString => u48(revision) + u48(number).slice(2);

@@ -141,6 +141,26 @@ it("a deletion that finds only deleted keys has no revision", () => {
   expect(driver.cli("ETCD.DELETE k END l LAZY")).toBe("1) (integer) 8\n2) (integer) 0\n3) (empty array)");
 });
 
+it("reads and deletions do not pay for the deleted keys at the start of their range", () => {
+  const driver = withKeys(6000);
+  driver.must("", "ETCD.DELETE k END l LAZY");
+  driver.passDeadlines(60_000);
+  driver.must("", "ETCD.PUT kz v", "STEPS.SET 30000");
+  expect(driver.keys("k", "END", "l")).toHaveLength(1);
+  expect(driver.cli("ETCD.DELETE k END l LAZY")).toContain("2) (integer) 1");
+});
+
+it("a deletion and the end of a lease wait while a pending deletion covers many of their keys", () => {
+  const driver = withKeys(0);
+  driver.must("", "ETCD.GRANT 2 ID 8");
+  driver.commit([...putsOf("k", 6000, "v", "LEASE", "8"), ["ETCD.PUT", "z", "v", "LEASE", "8"]]);
+  driver.must("", "ETCD.DELETE k END l LAZY");
+  for (const line of ["ETCD.DELETE k END l LAZY", "ETCD.REVOKE 8"]) expect(driver.cli(line)).toContain("OVERLOADED");
+  driver.time += 2000;
+  driver.passDeadlines(5000);
+  expect([driver.status("keys"), driver.cli("WORK.LIST")]).toEqual([0, "(empty array)"]);
+});
+
 it("a backup during a deletion has none of its keys, and the restored cluster frees their space", () => {
   const old = withKeys(400, "LEASE", "7");
   old.must("", "ETCD.REVOKE 7");
