@@ -114,15 +114,20 @@ export class Resubmissions {
     for (const [{ answer }, outcome] of overtaken) answer(outcome);
   }
 
+  /** Holds new commands back until those in the log have their replies. Call it when the latter may have expired. */
+  awaitSent(): void {
+    if (this.#isCollecting) return;
+    this.#state = "postponing";
+    this.#proceed();
+  }
+
   get #isCollecting(): boolean {
     return this.#state === "postponing" || this.#state === "resuming";
   }
 
   #collect(waiting: Waiting): void {
     this.#postponed.push(waiting);
-    if (this.#isCollecting) return;
-    this.#state = "postponing";
-    this.#proceed();
+    this.awaitSent();
   }
 
   /** Refuses the commands that wait. None of them was applied. */

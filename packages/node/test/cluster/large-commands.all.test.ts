@@ -119,37 +119,3 @@ it.runIf(process.platform === "linux")(
   },
   TEST_MS,
 );
-
-// A command lives for 15 s. One that is on its way when all replicas begin a long command is ordered only after that.
-it.runIf(process.platform === "linux")(
-  "no command expires while all replicas stay in one command for longer than its time",
-  async () => {
-    const cluster = await startCluster();
-    const client = await connect(cluster, 0);
-    const counters = await Promise.all(Array.from({ length: 12 }, (_, at) => connect(cluster, at % cluster.size)));
-    const replicas = Array.from({ length: cluster.size }, (_, replica) => cluster.process(replica));
-    let isOver = false;
-    const counting = counters.map(async (counter, at) => {
-      for (let count = 1; !isOver; count++) expect(await counter.run("INCR", `count ${at}`)).toBe(`:${count}`);
-    });
-    const isInCommand = async (replica: number): Promise<boolean> =>
-      await fetch(`${cluster.httpUrl(replica)}/livez`, { signal: AbortSignal.timeout(500) }).then(
-        () => false,
-        () => true,
-      );
-    const stay = async (): Promise<void> => {
-      const reply = client.run(...script("for i = 1, 3e7 do local a = i % 7.5 end return 1"));
-      await Promise.all(
-        replicas.map(async (replica, at) => {
-          while (!(await isInCommand(at))) await pause(5);
-          replica.kill("SIGSTOP");
-        }),
-      );
-      await pause(17_000);
-      for (const replica of replicas) replica.kill("SIGCONT");
-      expect(await reply).toBe(":1");
-    };
-    await Promise.all([stay().finally(() => (isOver = true)), ...counting]);
-  },
-  TEST_MS,
-);

@@ -117,6 +117,8 @@ const REFUSALS: Readonly<Record<Availability, RefusalReason>> = {
 const BUSY_AFTER_MS = 1000;
 /** For this time after a change of the members, a replica counts as ready while commands can wait for the new epoch. */
 const CHANGE_MS = 1000;
+/** After a longer pause, the commands that are on their way may have expired. */
+const EXPIRING_PAUSE_MS = 5000;
 /** Rounds that displays show. */
 const GRAPH_ROUNDS = 60;
 
@@ -349,9 +351,15 @@ export class Consensus {
 
   /** Call it before long work, or inside it. The pause lasts until the end of that work, or of the current commit. */
   beginPause(): void {
-    const { machine, transport } = this.#options;
+    const { clock, machine, transport } = this.#options;
     transport.announcePause?.();
     this.#pauses.begin();
+    const beganAt = clock.monotonic();
+    // This runs directly after the work, before the replica reads the commands that have arrived meanwhile.
+    queueMicrotask(() => {
+      if (clock.monotonic() - beganAt > EXPIRING_PAUSE_MS && this.#supervisor.role !== "observer" && !this.#isStopped)
+        this.#pending.resubmissions.awaitSent();
+    });
     setImmediate(() => {
       if (!machine.isApplying) this.#pauses.end();
     });
