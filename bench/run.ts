@@ -34,6 +34,7 @@
 //   npm run bench -- failover          pauses of a real cluster during faults, five runs (`failover 1`: one run)
 //   npm run bench -- failover-peer     the same for etcd, if it is installed
 //   npm run bench -- pauses            the same for three replicas instead of five
+//   npm run bench -- background        the longest write during expiry, eviction, a backup and more, five runs (`background 1 PATH`: another version)
 //   npm run bench -- members           pauses of changes of the members while 64 connections write, three runs
 //   npm run bench -- start             starts of a replica with 20 MiB and with 2 GiB of state (`start 200`: 200 MiB)
 //   npm run bench -- lost-disk         a member copies 2 GiB of state after it lost its disk (`lost-disk 200`: 200 MiB)
@@ -42,6 +43,7 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { type Findings, writeExperiment } from "../packages/sim/src/cli/experiment.ts";
+import { benchBackground } from "./cluster/background.ts";
 import { benchEndurance } from "./cluster/endurance.ts";
 import { benchFailover, benchPauses, benchPeer } from "./cluster/failover.ts";
 import { benchFlood } from "./cluster/flood.ts";
@@ -132,6 +134,7 @@ const sections: Readonly<
   failover: (runs) => benchFailover(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   "failover-peer": (runs) => benchPeer(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   pauses: (runs) => benchPauses(Number(runs ?? FAILOVER_RUNS)),
+  background: (runs, entry) => benchBackground(Number(runs ?? FAILOVER_RUNS), entry),
   members: (runs) => benchMemberChanges(Number(runs ?? COMPARE_RUNS)),
   "lost-disk": (mib) => benchLostDisk(mib === undefined ? LARGE_MIB : Number(mib)),
   start: (mib) => benchStart(mib === undefined ? LARGE_MIB : Number(mib)),

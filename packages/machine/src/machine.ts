@@ -71,6 +71,7 @@ import {
 import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
 import type { CommandTable } from "./run/kernel-context.ts";
 import type { CaptureCounts, Module } from "./run/module.ts";
+import { causedItems, Pace, pacedAt } from "./run/pace.ts";
 import { type OpenParts, openParts } from "./run/parts.ts";
 import { isStackOverflow } from "./run/pipeline.ts";
 import { Runner, type WorkObserver } from "./run/runner.ts";
@@ -166,6 +167,8 @@ export class Machine {
   /** For queries, which may run between two commands of a commit. */
   #reader: Runner;
   #queries = 0;
+  /** The last commit has done enough background work that a gap follows. */
+  #hasGap = false;
   /** Its functions are called on this replica only. */
   readonly observer: WorkObserver = {};
   /** Called inside a command or query that may take seconds, on this replica only. It must not use the machine. */
@@ -305,14 +308,14 @@ export class Machine {
     return this.#parts.digests.digest(this.#index);
   }
 
-  /** Log time at which deadlines, garbage, keys over the limit, another digester or the first users need a commit. If that time has come: the next millisecond. */
+  /** Log time at which deadlines, garbage, keys over the limit, another digester or the first users need a commit. If that time has come: the end of the gap between two shares of background work. */
   get nextDeadline(): Millis | undefined {
     const { garbage, meta, derivedIndexes, suspensions } = this.#parts;
     if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
-    if (isEvicting(meta) || this.#isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
+    if (this.#isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
     const garbageAt = suspensions.has(SUBJECTS.garbage) ? Number.POSITIVE_INFINITY : garbage.dueAt;
-    const next = Math.min(nextDeadline(this.#runner), garbageAt, derivedIndexes.dueAt);
-    return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
+    const next = isEvicting(meta) ? 0 : Math.min(nextDeadline(this.#runner), garbageAt, derivedIndexes.dueAt);
+    return next === Number.POSITIVE_INFINITY ? undefined : pacedAt(meta, next);
   }
 
   /** Whether the data exceed `maxmemory`, and nothing can be evicted. */
@@ -439,7 +442,9 @@ export class Machine {
     const isChangingDigester = parts.digests.isMoving || parts.digests.digester !== digester;
     // After a restart with a newer build, the replica cannot apply these commits again by itself.
     const needsCounts = hasCounterDecided || this.isUpgrading !== wasUpgrading;
-    if (parts.flusher.isFull || isFlushDue || isChangingDigester || isRaised || needsCounts)
+    // Small flushes keep the commits short that follow a share of background work.
+    const isFull = this.#hasGap ? parts.flusher.isFilling : parts.flusher.isFull;
+    if (isFull || isFlushDue || isChangingDigester || isRaised || needsCounts)
       yield* parts.flusher.flush(context.index);
     parts.budget.endCommit();
     if (removesKey && parts.digests.digester !== digester) {
@@ -458,14 +463,21 @@ export class Machine {
     const { budget, log, meta, derivedIndexes } = this.#parts;
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
     const [{ garbageNext }, indexStepsBefore] = [meta, derivedIndexes.steps];
+    const bytesBefore = meta.dataBytesMax > 0 ? dataBytes(meta) : 0;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
     const backgroundCount = Math.min(commandCount, BACKGROUND_COMMANDS_MAX);
-    const count = deadlinesPerCommit + deadlinesPerCommand * backgroundCount;
-    const deadlines = (runsCommands: boolean, indexSteps = derivedIndexes.stepsPerCommit) =>
-      runDueDeadlines(runner, { count, indexSteps, runsCommands });
+    const pace = new Pace(meta, commandCount > 0);
+    const ofCommands = deadlinesPerCommand * backgroundCount;
+    const share = {
+      count: pace.shareOf(deadlinesPerCommit) + ofCommands,
+      indexSteps: pace.shareOf(derivedIndexes.stepsPerCommit),
+      timerCount: deadlinesPerCommit + ofCommands,
+    };
 
     const areTimersLast = meta.timersLast !== 0;
-    yield* deadlines(!areTimersLast);
+    const done = yield* runDueDeadlines(runner, areTimersLast ? { ...share, timerCount: 0 } : share);
+    pace.count(done.count - Math.min(done.count, ofCommands), deadlinesPerCommit);
+    pace.count(done.indexSteps, derivedIndexes.stepsPerCommit);
     const isSpentByTimers = budget.isSpent;
     const replies: Reply[][] = [];
     for (const group of groups) {
@@ -479,26 +491,41 @@ export class Machine {
     // Large timers and large commands take turns. Otherwise a timer that sets itself again would stop a replica's writes for good.
     if (areTimersLast) {
       const hadBudget = !budget.isSpent;
-      yield* deadlines(true);
+      yield* runDueDeadlines(runner, { ...share, count: 0 });
       meta.timersLast = hadBudget && budget.isSpent ? 1 : 0;
     } else if (isSpentByTimers && replies.some((answers) => answers.includes(POSTPONED))) meta.timersLast = 1;
 
-    const indexWork = derivedIndexes.steps - indexStepsBefore;
-    const indexSteps = derivedIndexes.stepsPerCommit + indexWork;
-    if (indexWork > 0) yield* deadlines(false, indexWork);
-    if (meta.derivedIndexes.size > 0) yield* continueDerivedIndexes(runner, indexSteps);
+    const indexWork = derivedIndexes.steps - indexStepsBefore - done.indexSteps;
+    const indexSteps = share.indexSteps + indexWork;
+    const caused = causedItems(budget);
+    if (done.count >= share.count || done.indexSteps >= share.indexSteps) {
+      const count = caused - Math.min(done.count, ofCommands);
+      if (count > 0) yield* runDueDeadlines(runner, { count, indexSteps, timerCount: 0 });
+    }
+    if (meta.derivedIndexes.size > 0) {
+      const before = derivedIndexes.steps;
+      yield* continueDerivedIndexes(runner, indexSteps);
+      pace.count(Math.max(0, derivedIndexes.steps - before - indexWork), derivedIndexes.stepsPerCommit);
+    }
     for (const module of this.#modules) {
       if (module.endCommit === undefined || !runner.modulesInUse.has(module.name)) continue;
       runHook(runner, module, "endCommit");
       yield;
     }
     if (runner.reads.size > 0) yield* countUses(runner);
-    // As many keys as the commit changed, so that the removal keeps up with any load.
-    if (meta.dataBytesMax > 0)
-      yield* evict(runner, `${chainDigest}/eviction`, deadlinesPerCommit + log.savepoint, indexSteps);
+    if (meta.dataBytesMax > 0) {
+      // As many keys as the commit changed, so that the removal keeps up with any load.
+      const changed = log.savepoint;
+      const [keys, keysMax] = [pace.shareOf(deadlinesPerCommit) + changed, deadlinesPerCommit + changed];
+      const evicted = yield* evict(runner, `${chainDigest}/eviction`, { bytesBefore, indexSteps, keys, keysMax });
+      pace.count(Math.max(0, evicted - changed), deadlinesPerCommit);
+    }
     if (derivedIndexes.changeRecordCount > 0) yield* deliverChangeRecords(runner);
     // One command can remove many large values. Each of them is one entry of the garbage list.
-    yield* reclaim(runner, reclaimPerCommit + reclaimPerCommand * backgroundCount + meta.garbageNext - garbageNext);
+    const earned = Math.max(caused, reclaimPerCommand * backgroundCount) + meta.garbageNext - garbageNext;
+    const reclaimed = yield* reclaim(runner, pace.shareOf(reclaimPerCommit) + earned);
+    pace.count(Math.max(0, reclaimed - earned), reclaimPerCommit);
+    this.#hasGap = pace.end();
     return replies;
   }
 

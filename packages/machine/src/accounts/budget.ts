@@ -295,6 +295,11 @@ export class Budget implements Meter {
     return stepsGranted - steps - (passive === undefined ? 0 : passive.steps - passive.extraSteps);
   }
 
+  /** Steps that the commands of this commit have used, including stored commands. */
+  get usedSteps(): number {
+    return this.#unit.commitBudget.usedSteps;
+  }
+
   /** Size of the records that the commands of this commit have written, including stored commands. */
   get usedBytes(): number {
     return this.#unit.commitBudget.usedBytes;

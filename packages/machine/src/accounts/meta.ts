@@ -24,6 +24,8 @@ const FIELDS = [
   "evictedCount",
   "isFull",
   "timersLast",
+  "writingUntil",
+  "gapUntil",
   "stepsMax",
   "suspendedCount",
   "lastSuspension",
@@ -78,6 +80,9 @@ export interface Meta extends Database {
   isFull: number;
   /** 1: timers have spent the commit budget before a command, so they run after the commands of the next commit. */
   timersLast: number;
+  /** The log times until which background work has a small share, and until which it pauses. See run/pace.ts. */
+  writingUntil: Millis;
+  gapUntil: Millis;
   /** The steps that one command may use; 0: the default. */
   stepsMax: number;
   /** The units of work that are suspended, and the number of the last one. */
@@ -109,6 +114,8 @@ function newMeta(): Meta {
     evictedCount: 0,
     isFull: 0,
     timersLast: 0,
+    writingUntil: 0,
+    gapUntil: 0,
     stepsMax: 0,
     suspendedCount: 0,
     lastSuspension: 0,
@@ -143,6 +150,8 @@ export function copyMeta(meta: Meta): Meta {
     evictedCount: meta.evictedCount,
     isFull: meta.isFull,
     timersLast: meta.timersLast,
+    writingUntil: meta.writingUntil,
+    gapUntil: meta.gapUntil,
     stepsMax: meta.stepsMax,
     suspendedCount: meta.suspendedCount,
     lastSuspension: meta.lastSuspension,

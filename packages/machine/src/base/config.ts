@@ -43,12 +43,12 @@ export interface MachineConfig {
   readonly writtenBytesPerCommit: number;
   /** Size of the different large records that the commands of one commit, or one query, read. */
   readonly readBytesPerCommit: number;
-  /** Records of deleted collections that one commit removes. */
+  /** Records of deleted collections that one commit removes at most; see run/pace.ts for its share. */
   readonly reclaimPerCommit: number;
   /** Additional records per command in the commit. */
   readonly reclaimPerCommand: number;
   /**
-   * Deadlines that one commit processes. Later commits process the rest; expired keys and leases are invisible before
+   * Deadlines that one commit processes at most; see run/pace.ts. Later commits process the rest; expired keys and leases are invisible before
    * that.
    */
   readonly deadlinesPerCommit: number;
@@ -105,7 +105,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   recordBytesPerCommand: 160 * 1024 * 1024,
   writtenBytesPerCommit: 16 * 1024 * 1024,
   readBytesPerCommit: 64 * 1024 * 1024,
-  reclaimPerCommit: 128,
+  reclaimPerCommit: 1024,
   reclaimPerCommand: 8,
   deadlinesPerCommit: 1024,
   deadlinesPerCommand: 2,

@@ -47,19 +47,30 @@ export function isEvicting(meta: Meta): boolean {
   return meta.dataBytesMax > 0 && meta.isFull === 0 && exceedsLimit(meta);
 }
 
-/** The eviction of one commit. It removes up to `limit` keys. `indexSteps` limit the work for their derived indexes. */
+export interface EvictionLimits {
+  /** The keys that a commit removes. */
+  readonly keys: number;
+  /** It removes up to this many while the data is larger than `bytesBefore`, because one large value can displace many keys. */
+  readonly keysMax: number;
+  readonly bytesBefore: number;
+  /** The work for the derived indexes of the keys. */
+  readonly indexSteps: number;
+}
+
+/** The eviction of one commit. */
 export class Eviction {
   readonly #parts: EvictionParts;
   readonly #random: Random;
+  readonly #limits: EvictionLimits;
   readonly #stepsEnd: number;
-  #left: number;
+  #removed = 0;
   #failures = 0;
 
-  constructor(parts: EvictionParts, random: Random, limit: number, indexSteps: number) {
+  constructor(parts: EvictionParts, random: Random, limits: EvictionLimits) {
     this.#parts = parts;
     this.#random = random;
-    this.#left = limit;
-    this.#stepsEnd = parts.derivedIndexes.steps + indexSteps;
+    this.#limits = limits;
+    this.#stepsEnd = parts.derivedIndexes.steps + limits.indexSteps;
   }
 
   get #policy(): Policy {
@@ -71,7 +82,9 @@ export class Eviction {
   }
 
   get continues(): boolean {
-    return this.#left > 0 && exceedsLimit(this.#parts.meta) && this.#canRemove;
+    const [{ bytesBefore, keys, keysMax }, { derivedIndexes, meta }] = [this.#limits, this.#parts];
+    if (!exceedsLimit(meta) || !this.#canRemove || derivedIndexes.steps >= this.#stepsEnd) return false;
+    return this.#removed < (dataBytes(meta) > bytesBefore ? keysMax : keys);
   }
 
   /** Removes the best keys of one sample. */
@@ -86,10 +99,8 @@ export class Eviction {
       parts.derivedIndexes.transaction++;
       parts.keys.remove(key, "evicted");
       meta.evictedCount++;
-      this.#left--;
-      if (parts.derivedIndexes.steps < this.#stepsEnd) continue;
-      this.#left = 0;
-      break;
+      this.#removed++;
+      if (parts.derivedIndexes.steps >= this.#stepsEnd) break;
     }
   }
 

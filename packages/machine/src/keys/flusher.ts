@@ -13,6 +13,8 @@ import { forgetSearchedNodes } from "./tree-node.ts";
 
 /** Changed records that wait for the store. More would make a flush long; fewer would write the same keys more often. */
 const RECORDS_MAX = 16_384;
+/** The same during background work, which changes each record only once. */
+const BACKGROUND_RECORDS_MAX = 1024;
 const CHANGED_BYTES_MAX = 8 * 1024 * 1024;
 const FLUSHED_PER_STEP = 64;
 const FLUSHED_BYTES_PER_STEP = 1024 * 1024;
@@ -52,6 +54,11 @@ export class Flusher {
       batch.bytes + headers.changedBytes > CHANGED_BYTES_MAX ||
       headers.isFull
     );
+  }
+
+  /** Whether the changes should go to the store after a commit with background work. */
+  get isFilling(): boolean {
+    return this.isFull || this.#batch.size + this.#headers.changes > BACKGROUND_RECORDS_MAX;
   }
 
   /** Writes all changes to the store. */

@@ -7,7 +7,7 @@ import type { ByteString } from "../base/byte-string.ts";
 import { tenantOf } from "../base/database-names.ts";
 import { Random } from "../base/random.ts";
 import { isCapture, isDue } from "../keys/derived-indexes.ts";
-import { applyReads, Eviction } from "../keys/eviction.ts";
+import { applyReads, Eviction, type EvictionLimits } from "../keys/eviction.ts";
 import type { BuiltInModule, KernelContext } from "./kernel-context.ts";
 import { runTurn } from "./scheduled-work.ts";
 import { CAPTURE } from "./stages/tenant.ts";
@@ -120,20 +120,23 @@ export function* countUses(context: KernelContext): Steps {
   }
 }
 
-/** Removes up to `limit` keys, as long as the data exceeds `maxmemory`. `indexSteps` limit the work for their derived indexes. */
-export function* evict(context: KernelContext, seed: string, limit: number, indexSteps: number): Steps {
-  const eviction = new Eviction(context, new Random(seed), limit, indexSteps);
+/** Removes keys as long as the data exceeds `maxmemory`. Returns their number. */
+export function* evict(context: KernelContext, seed: string, limits: EvictionLimits): Generator<undefined, number> {
+  const { evictedCount } = context.meta;
+  const eviction = new Eviction(context, new Random(seed), limits);
   const task = { kind: "eviction", run: () => eviction.removeSome() };
   while (eviction.continues && run(context, SUBJECTS.eviction, task)) yield;
   eviction.end(context.suspensions.has(SUBJECTS.eviction));
+  return context.meta.evictedCount - evictedCount;
 }
 
-/** Deletes up to about so many records. */
-export function* reclaim(context: KernelContext, records: number): Steps {
+/** Deletes up to about this many records. Returns their number. */
+export function* reclaim(context: KernelContext, records: number): Generator<undefined, number> {
   const { budget, garbage } = context;
   const left = garbage.begin(records, budget.writtenBytes);
-  if (left === undefined) return;
+  if (left === undefined) return 0;
   const task = { kind: "garbage", run: () => garbage.reclaim(left) };
   while (garbage.continues(left) && run(context, SUBJECTS.garbage, task)) yield;
   garbage.end(left);
+  return records - left.records;
 }

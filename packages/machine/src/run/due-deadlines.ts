@@ -13,12 +13,18 @@ import type { Progress } from "./module.ts";
 import { billOneOf } from "./scheduled-work.ts";
 
 export interface Pass {
-  /** The number of deadlines. The items of large deadlines have a limit of the same size. */
+  /** The number of deadlines that run no commands. The items of large deadlines have a limit of the same size. */
   readonly count: number;
   /** The work that derived indexes may do for them. */
   readonly indexSteps: number;
-  readonly runsCommands: boolean;
+  /** The number of deadlines that run commands. They are no background work: the commit budget and rate limits pace them. */
+  readonly timerCount: number;
 }
+
+/** The work of a pass, in the units of its limits. */
+export type Done = Pick<Pass, "count" | "indexSteps">;
+
+const NOTHING: Done = { count: 0, indexSteps: 0 };
 
 /** A timer queue with due deadlines, during one pass. */
 interface DueQueue {
@@ -64,22 +70,25 @@ export function nextDeadline(context: KernelContext): Millis {
 }
 
 /** The next commit continues with the rest. Until then, expired keys and leases are already invisible; other deadlines are late. */
-export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<undefined, void> {
+export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<undefined, Done> {
   const { budget, config, deadlines, derivedIndexes } = context;
   const queues = dueQueues(context);
-  if (queues.length === 0) return;
+  if (queues.length === 0) return NOTHING;
   const steps = readTurns(context);
   for (const queue of queues) queue.steps = steps.get(queue.timerQueue.prefix) ?? 0;
   queues.sort(nextLast);
   const late: DueQueue[] = [];
   // The commit keeps the records of its deadlines in memory.
-  let [count, items, bytes, indexWork] = [0, 0, 0, 0];
+  let [count, timerCount, items, bytes, indexWork] = [0, 0, 0, 0, 0];
   const added = new Set<ByteString>();
   for (let queue = queues.pop(); queue !== undefined; queue = queues.pop()) {
     const key = nextKey(context, queue, added);
     if (key === undefined) continue;
-    const isAtLimit = count >= pass.count || bytes >= config.writtenBytesPerCommit || indexWork >= pass.indexSteps;
-    if (isAtLimit || (queue.kind.runsCommands === true && (!pass.runsCommands || budget.isSpent))) late.push(queue);
+    const isTimer = queue.kind.runsCommands === true;
+    const isAtLimit = isTimer
+      ? timerCount >= pass.timerCount || budget.isSpent
+      : count >= pass.count || indexWork >= pass.indexSteps;
+    if (isAtLimit || bytes >= config.writtenBytesPerCommit) late.push(queue);
     else if (readyAt(context, queue.timerQueue) > context.time) {
       // A timer queue that waits only for the shared rate limit keeps its claim to the next turn.
       if (context.rateLimits.readyAt(NO_MEMBER) > context.time) late.push(queue);
@@ -91,16 +100,18 @@ export function* runDueDeadlines(context: KernelContext, pass: Pass): Generator<
       const progress = runDeadline(context, key, queue.kind, itemsMax);
       deadlines.added = undefined;
       if (progress?.hasMore === true && added.delete(key)) queue.keys.push(key);
-      count++;
+      if (isTimer) timerCount++;
+      else count++;
       items += progress?.items ?? 0;
       bytes += budget.recordBytes - recordBytes;
-      if (queue.kind.runsCommands !== true) indexWork += derivedIndexes.steps - indexSteps;
+      if (!isTimer) indexWork += derivedIndexes.steps - indexSteps;
       steps.set(queue.timerQueue.prefix, (queue.steps += 1 + budget.stepsUsed - stepsUsed));
       queues.splice(placeOf(queues, queue), 0, queue);
       yield;
     }
   }
   writeTurns(context, steps, late);
+  return { count: Math.max(count, items), indexSteps: indexWork };
 }
 
 function dueQueues(context: KernelContext): DueQueue[] {

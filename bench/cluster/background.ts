@@ -1,0 +1,213 @@
+// How long the writes of one client take while the cluster does work in the background. Each run has a new cluster.
+import { once } from "node:events";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import type { StatusReport } from "@quorate/client/api";
+import { beginScope, endScope, startProcess, temporaryDirectory } from "@quorate/test-kit";
+import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
+import { medianOf } from "../compare/compare.ts";
+import { now, pause } from "./load/clock.ts";
+import { RedisClient, type Reply } from "./load/redis.ts";
+
+const KEYS = 1_000_000;
+/** The client writes for at least this time in each case. */
+const WRITING_MS = 10_000;
+const KEYS_PER_COMMAND = 500;
+const PUTS_PER_COMMAND = 100;
+const FILLERS = 4;
+const LOAD_CONNECTIONS = 16;
+const VALUE = "v".repeat(100);
+/** A cluster has no work left if it makes no commit for this time. A compaction begins after a delay of a second. */
+const QUIET_MS = 1500;
+const QUIET_COMMITS_MAX = 10;
+
+interface Figures {
+  readonly longestMs: number;
+  readonly p99Ms: number;
+  /** From the beginning of the work to its end, including the time after the client has stopped. */
+  readonly seconds: number;
+}
+
+/** `entry` is the bundle of another build. A smaller number of `keys` makes all cases smaller. */
+export async function benchBackground(runs: number, entry?: string, keys: number = KEYS): Promise<Findings> {
+  const results = new Map<string, Figures[]>();
+  for (let run = 0; run < runs; run++) {
+    beginScope();
+    try {
+      const command = entry === undefined ? await quorateCommand() : [process.execPath, entry];
+      const cluster = await startProcessCluster({ entry: command[1]!, etcd: true, readyMs: 600_000 });
+      const record = (work: string, figures: Figures): void => {
+        results.set(work, [...(results.get(work) ?? []), figures]);
+        console.error(work, JSON.stringify(figures));
+      };
+      await new Run(cluster, (WRITING_MS * keys) / KEYS, record).all(command, keys);
+    } finally {
+      await endScope();
+    }
+  }
+  const rows = [...results].map(([work, all]) => ({
+    work,
+    "longest write, ms": Math.round(medianOf(all.map(({ longestMs }) => longestMs))),
+    "p99 ms": Math.round(medianOf(all.map(({ p99Ms }) => p99Ms))),
+    "duration, s": Math.round(medianOf(all.map(({ seconds }) => seconds))),
+  }));
+  return { tables: { "": rows }, notes: [runs === 1 ? "one run" : `medians of ${runs} runs`] };
+}
+
+const counted = (count: number): string => count.toLocaleString("en");
+const numbers = (from: number, count: number): number[] => Array.from({ length: count }, (_, at) => from + at);
+const script = (body: string, from: number, count: number): string[] => [
+  "EVAL",
+  `for i = tonumber(ARGV[1]), tonumber(ARGV[2]) do ${body} end`,
+  ...[0, from, from + count - 1].map(String),
+];
+
+class Run {
+  readonly #cluster: ProcessCluster;
+  readonly #writingMs: number;
+  readonly #record: (work: string, figures: Figures) => void;
+
+  constructor(cluster: ProcessCluster, writingMs: number, record: (work: string, figures: Figures) => void) {
+    this.#cluster = cluster;
+    this.#writingMs = writingMs;
+    this.#record = record;
+  }
+
+  async all(command: readonly string[], keys: number): Promise<void> {
+    const cluster = this.#cluster;
+    const filledFrom = now();
+    await this.#fill(keys, KEYS_PER_COMMAND, (from, count) =>
+      script(`redis.call('SET', 'key:' .. i, '${VALUE}')`, from, count),
+    );
+    const fillMs = now() - filledFrom;
+    await this.#measure("none", async () => undefined);
+
+    await this.#measure(`a backup of ${counted(keys)} keys`, async () => {
+      const words = ["backup", join(temporaryDirectory("backup"), "file"), "--url", cluster.httpUrl(0)];
+      const [code] = await once(
+        startProcess([...command, ...words], { stdio: ["ignore", "ignore", "inherit"] }),
+        "exit",
+      );
+      if (code !== 0) throw new Error(`quorate backup exited with code ${code}`);
+    });
+
+    await cluster.stop(2);
+    rmSync(join(cluster.directoryOf(2), "data"), { recursive: true });
+    await this.#measure("a state transfer to another member", () => cluster.start(2));
+
+    await this.#measure(`none, but ${LOAD_CONNECTIONS} connections add keys`, () => this.#addKeys("more"));
+    const used = /used_memory:(\d+)/.exec(String(await this.#run("INFO", "memory")))![1]!;
+    await this.#run("CONFIG", "SET", "maxmemory-policy", "allkeys-lru");
+    await this.#measure("eviction of a tenth of the data, under that load", async () => {
+      await this.#run("CONFIG", "SET", "maxmemory", String(Math.floor(0.9 * Number(used))));
+      await this.#addKeys("evicting");
+    });
+    await this.#run("CONFIG", "SET", "maxmemory", "0");
+    await this.#run("CONFIG", "SET", "maxmemory-policy", "noeviction");
+
+    await this.#fill(keys / 10, KEYS_PER_COMMAND, (from, count) =>
+      script(
+        "redis.call('HSET', 'doc:' .. i, 'text', 'word' .. i % 1000 .. ' and word' .. i, 'price', i)",
+        from,
+        count,
+      ),
+    );
+    await this.#measure(`an index is built over ${counted(keys / 10)} documents`, () =>
+      this.#run(..."FT.CREATE docs ON HASH PREFIX 1 doc: SCHEMA text TEXT price NUMERIC".split(" ")),
+    );
+    await this.#run("FT.DROPINDEX", "docs");
+    await this.#quiet();
+
+    await this.#measure(`\`FLUSHALL\` of about ${counted(keys)} keys`, () => this.#run("FLUSHALL"));
+
+    // Each key has a second record for its expiry, so this fill takes longer than the first one.
+    const expiresAt = Date.now() + Math.ceil(2 * fillMs) + 2 * QUIET_MS;
+    await this.#fill(keys, KEYS_PER_COMMAND, (from, count) =>
+      script(`redis.call('SET', 'key:' .. i, '${VALUE}', 'PXAT', '${expiresAt}')`, from, count),
+    );
+    if (Date.now() > expiresAt) throw new Error("the keys have expired before all were written; use an idle machine");
+    await pause(expiresAt - Date.now() - this.#writingMs / 100);
+    await this.#measure(`${counted(keys)} keys expire at once`, async () => undefined);
+
+    await this.#fill(keys / 2, PUTS_PER_COMMAND, (from, count) => [
+      "EVAL",
+      `for i = 1, #ARGV do redis.call('ETCD.PUT', 'key:' .. ARGV[i], '${VALUE}') end`,
+      "0",
+      ...numbers(from, count).map((nth) => String(nth % 1000)),
+    ]);
+    await this.#measure(`a compaction of ${counted(keys / 2)} revisions`, () =>
+      this.#run("ETCD.COMPACT", String(keys / 2)),
+    );
+  }
+
+  async #measure(work: string, begin: () => Promise<unknown>): Promise<void> {
+    const [client, began] = [this.#client(0), now()];
+    const latencies: number[] = [];
+    let isBeginning = true;
+    const write = async (): Promise<void> => {
+      while (isBeginning || now() < began + this.#writingMs) {
+        const sentAt = now();
+        await send(client, ["SET", "probe", VALUE]);
+        latencies.push(now() - sentAt);
+      }
+    };
+    await Promise.all([write().finally(() => client.close()), begin().finally(() => (isBeginning = false))]);
+    const seconds = ((await this.#quiet()) - began) / 1000;
+    latencies.sort((a, b) => a - b);
+    this.#record(work, {
+      longestMs: latencies.at(-1)!,
+      p99Ms: latencies[Math.floor(0.99 * latencies.length)]!,
+      seconds,
+    });
+  }
+
+  /** Waits until the cluster has no work left. Resolves with the time since which it has none. */
+  async #quiet(): Promise<number> {
+    const commits = async (): Promise<number> => {
+      const status = (await (await fetch(`${this.#cluster.httpUrl(0)}/v1/status`)).json()) as StatusReport;
+      return status.commitIndex;
+    };
+    for (;;) {
+      const [since, before] = [now(), await commits()];
+      await pause(QUIET_MS);
+      if ((await commits()) - before <= QUIET_COMMITS_MAX) return since;
+    }
+  }
+
+  async #fill(count: number, perCommand: number, command: (from: number, count: number) => string[]): Promise<void> {
+    let next = 0;
+    await this.#withClients(FILLERS, async (client) => {
+      while (next < count) await send(client, command((next += perCommand) - perCommand, perCommand));
+    });
+    await this.#quiet();
+  }
+
+  #addKeys(prefix: string): Promise<void> {
+    const end = now() + this.#writingMs;
+    let next = 0;
+    return this.#withClients(LOAD_CONNECTIONS, async (client) => {
+      while (now() < end) await send(client, ["SET", `${prefix}:${next++}`, VALUE]);
+    });
+  }
+
+  async #withClients(count: number, use: (client: RedisClient) => Promise<void>): Promise<void> {
+    const clients = numbers(0, count).map((nth) => this.#client(nth % this.#cluster.size));
+    await Promise.all(clients.map((client) => use(client).finally(() => client.close())));
+  }
+
+  #run(...words: readonly string[]): Promise<Reply> {
+    const client = this.#client(1);
+    return send(client, words).finally(() => client.close());
+  }
+
+  #client(replica: number): RedisClient {
+    return new RedisClient({ host: "127.0.0.1", port: this.#cluster.redisPort(replica) });
+  }
+}
+
+async function send(client: RedisClient, words: readonly string[]): Promise<Reply> {
+  const reply = await client.run(words);
+  if (reply === null || typeof reply !== "object" || Array.isArray(reply)) return reply as Reply;
+  throw new Error(`${words[0]} failed: ${JSON.stringify(reply)}`);
+}
