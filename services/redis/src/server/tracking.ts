@@ -46,6 +46,7 @@ export interface Tracker extends TrackingOptions {
 }
 
 interface ClientState extends Tracker {
+  readonly client: ClientView;
   /** The database of the tenant; 0: none. */
   readonly tenant: number;
   /** Keys that the client has read since their last change. */
@@ -56,8 +57,8 @@ interface ClientState extends Tracker {
   readonly late: ByteSet;
   /** Keys that the open transaction will read. */
   queued: ByteString[];
-  /** The labels of its scripts. */
-  queuedScripts: ByteString[];
+  /** The labels of its scripts, and how many have them. Each transaction has its own map. */
+  queuedScripts: ByteMap<number>;
   /** The commit of the client's last write. */
   writtenAt: number;
 }
@@ -88,7 +89,7 @@ export class Tracking {
   /** Keys of unanswered reads of all clients. */
   readonly #openReads = new ByteMap<number>();
   /** By label: the keys that the newest unanswered script of each client has read. */
-  readonly #scripts = new ByteMap<Map<ClientView, ByteSet>>();
+  readonly #scripts = new ByteMap<Map<ClientState, ByteSet>>();
   readonly #labels = new WeakMap<ScriptRun, ByteString>();
   #keysMax = 0;
   readonly #bytesMax: number;
@@ -124,12 +125,13 @@ export class Tracking {
     this.#stopListening ??= this.#listen();
     const before = this.#states.get(client);
     const fresh = {
+      client,
       tenant: client.connection.tenant,
       cached: new ByteSet(),
       open: new ByteMap<number>(),
       late: new ByteSet(),
       queued: [],
-      queuedScripts: [],
+      queuedScripts: new ByteMap<number>(),
       writtenAt: 0,
     };
     // Unanswered reads hold the state of their client.
@@ -152,6 +154,8 @@ export class Tracking {
     const state = this.#states.get(client);
     if (state === undefined) return;
     for (const key of state.cached) this.#forget(client, key, this.#readers.get(key)!);
+    // The reads of a transaction that never runs get no reply that closes them.
+    for (const [key, count] of state.open) decrement(this.#openReads, key, count);
     this.#states.delete(client);
     if (this.#states.size > 0) return;
     this.#stopListening?.();
@@ -181,27 +185,33 @@ export class Tracking {
     const texts = isTracked(state) && (isScript || flags.includes("readonly")) ? words.map(byteString) : undefined;
     const keys = texts === undefined || isScript ? [] : trackedKeys(client, state, command, texts);
     const labels = texts !== undefined && isScript ? [labelOf(client.connection.actor, texts.slice(3))] : [];
+    const { queuedScripts } = state;
     if (isEnd || (!isOpen && name !== "MULTI")) state.caching = undefined;
-    if (isOpen) state.queuedScripts.push(...labels);
-    const running = isEnd ? state.queuedScripts.splice(0) : isOpen ? [] : labels;
-    const scriptEnds = running.map((label) => this.#beginScript(client, state, label));
+    if (isOpen) for (const label of labels) increment(queuedScripts, label);
+    if (isEnd) state.queuedScripts = new ByteMap();
+    const running = isEnd ? [...queuedScripts.keys()] : isOpen ? [] : labels;
+    const scriptEnds = running.map((label) => this.#beginScript(state, label));
     for (const key of keys) this.#open(state, key);
     return (reply, index) => {
       if (flags.includes("write") ? !flags.includes("changes-no-keys") : name === "EXEC") state.writtenAt = index;
       if (reply.kind === "simple" && reply.text === "QUEUED") for (const key of keys) state.queued.push(key);
-      else for (const key of keys) this.#close(client, state, key);
+      else {
+        for (const key of keys) this.#close(client, state, key);
+        // No limit of the transaction counts a script that it has refused.
+        if (isOpen) for (const label of labels) decrement(queuedScripts, label);
+      }
       for (const end of scriptEnds) end();
       if (isEnd) for (const key of state.queued.splice(0)) this.#close(client, state, key);
     };
   }
 
   /** Returns the function to call after the reply. */
-  #beginScript(client: ClientView, state: ClientState, label: ByteString): () => void {
-    const [clients, keys] = [this.#scripts.get(label) ?? new Map<ClientView, ByteSet>(), new ByteSet()];
-    this.#scripts.set(label, clients.set(client, keys));
+  #beginScript(state: ClientState, label: ByteString): () => void {
+    const [states, keys] = [this.#scripts.get(label) ?? new Map<ClientState, ByteSet>(), new ByteSet()];
+    this.#scripts.set(label, states.set(state, keys));
     return () => {
-      if (clients.get(client) === keys && clients.delete(client) && clients.size === 0) this.#scripts.delete(label);
-      for (const key of keys) this.#close(client, state, key);
+      if (states.get(state) === keys && states.delete(state) && states.size === 0) this.#scripts.delete(label);
+      for (const key of keys) this.#close(state.client, state, key);
     };
   }
 
@@ -212,10 +222,9 @@ export class Tracking {
     if (command?.flags.includes("readonly") !== true) return;
     const label = this.#labels.get(run) ?? labelOf(run.user, [...run.keys, ...run.args]);
     this.#labels.set(run, label);
-    for (const [client, keys] of this.#scripts.get(label) ?? []) {
-      const state = this.#states.get(client);
-      if (state === undefined) continue;
-      for (const key of trackedKeys(client, state, command, words)) {
+    for (const [state, keys] of this.#scripts.get(label) ?? []) {
+      if (this.#states.get(state.client) !== state) continue;
+      for (const key of trackedKeys(state.client, state, command, words)) {
         if (!keys.has(key)) this.#open(state, key);
         keys.add(key);
       }
@@ -223,16 +232,16 @@ export class Tracking {
   }
 
   #open(state: ClientState, key: ByteString): void {
-    state.open.set(key, (state.open.get(key) ?? 0) + 1);
-    this.#openReads.set(key, (this.#openReads.get(key) ?? 0) + 1);
+    increment(state.open, key);
+    increment(this.#openReads, key);
   }
 
   #close(client: ClientView, state: ClientState, key: ByteString): void {
+    if (this.#states.get(client) !== state) return;
     decrement(this.#openReads, key);
     const isLast = decrement(state.open, key);
     const isLate = state.late.has(key);
     if (isLast) state.late.delete(key);
-    if (this.#states.get(client) !== state) return;
     if (isLate) {
       this.#send(client, state, [key]);
       return;
@@ -353,9 +362,13 @@ function isTracked({ caching, mode, prefixes }: Tracker): boolean {
   return mode === "all" || (mode === "optin" ? caching === true : caching !== false);
 }
 
+function increment(counts: ByteMap<number>, key: ByteString): void {
+  counts.set(key, (counts.get(key) ?? 0) + 1);
+}
+
 /** Returns whether the count is 0, and then removes it. */
-function decrement(counts: ByteMap<number>, key: ByteString): boolean {
-  const count = (counts.get(key) ?? 1) - 1;
+function decrement(counts: ByteMap<number>, key: ByteString, by = 1): boolean {
+  const count = (counts.get(key) ?? 0) - by;
   if (count > 0) counts.set(key, count);
   else counts.delete(key);
   return count <= 0;

@@ -1,6 +1,23 @@
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import type { RespClient } from "@quorate/test-kit";
+import { createTestAccess } from "@quorate/test-kit/access";
 import { describe, expect, it } from "vitest";
 import { openTestServer, type TestServerOptions } from "./open-server.ts";
+
+const MIB = 1024 * 1024;
+const TRACKING = ["CLIENT", "TRACKING", "ON"];
+
+setFlagsFromString("--expose-gc");
+const collectGarbage = runInNewContext("gc") as () => void;
+
+/** Long strings can lie outside of the heap. The second collection frees them. */
+function usedBytes(): number {
+  collectGarbage();
+  collectGarbage();
+  const { external, heapUsed } = process.memoryUsage();
+  return external + heapUsed;
+}
 
 async function openClients(options?: TestServerOptions) {
   const { connect, replica } = await openTestServer(options);
@@ -112,6 +129,22 @@ describe("CLIENT TRACKING", () => {
     await cache.run("SET", "own", "x".repeat(900));
     expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
     expect(await cache.run("EXISTS", "a")).toBe(":0");
+  });
+
+  it.each([
+    ["transactions that were never finished", (key: string) => [["MULTI"], ["GET", key], ["RESET"], TRACKING]],
+    ["scripts that a transaction has refused", (key: string) => [["MULTI"], ["EVAL", "return 1", "0", key]]],
+  ])("keeps no memory for %s", async (_, commandsOf) => {
+    const { cache, writer } = await openClients({ makeAccess: createTestAccess });
+    await writer.run("ACL", "SETUSER", "default", "-eval");
+    await cache.run(...TRACKING);
+    const before = usedBytes();
+    for (let at = 0; at < 64; at++) {
+      const commands = commandsOf(String(at).padEnd(MIB, "k"));
+      cache.send(...commands);
+      await cache.replies(commands.length);
+    }
+    expect(usedBytes() - before).toBeLessThan(24 * MIB);
   });
 
   it("discards all caches when the replica loses its quorum", async () => {
