@@ -223,6 +223,11 @@ export class Connection {
     for (const handler of this.handlers) handler.reset();
   }
 
+  /** The commit that has applied the last write of this connection; 0 if there was none. */
+  get lastWriteIndex(): number {
+    return this.#pipeline.lastWriteIndex;
+  }
+
   /** Resolves with the number of other members that have the last write, when it is reached or after the time-out (0: none). */
   wait(members: number, timeoutMs: number): Promise<number> {
     const { closing: signal, lastWrite: block, lastWriteIndex: index } = this.#pipeline;

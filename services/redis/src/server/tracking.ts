@@ -193,7 +193,9 @@ export class Tracking {
     const scriptEnds = running.map((label) => this.#beginScript(state, label));
     for (const key of keys) this.#open(state, key);
     return (reply, index) => {
-      if (flags.includes("write") ? !flags.includes("changes-no-keys") : name === "EXEC") state.writtenAt = index;
+      const mayWrite = flags.includes("write") ? !flags.includes("changes-no-keys") : name === "EXEC";
+      // If a read has answered the command, the commit contains only the commands of other clients.
+      if (mayWrite && index === client.connection.lastWriteIndex) state.writtenAt = index;
       if (reply.kind === "simple" && reply.text === "QUEUED") for (const key of keys) state.queued.push(key);
       else {
         for (const key of keys) this.#close(client, state, key);

@@ -1,8 +1,9 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { call } from "@quorate/server";
 import type { RespClient } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { openTestServer, type TestServerOptions } from "./open-server.ts";
 
 const MIB = 1024 * 1024;
@@ -129,6 +130,20 @@ describe("CLIENT TRACKING", () => {
     await cache.run("SET", "own", "x".repeat(900));
     expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
     expect(await cache.run("EXISTS", "a")).toBe(":0");
+  });
+
+  it("reports a change with NOLOOP when a transaction that only reads is answered with its commit", async () => {
+    const { cache, messages, replica } = await openClients({ solo: { grouped: true } });
+    await cache.run("CLIENT", "TRACKING", "ON", "NOLOOP");
+    await cache.run("GET", "a");
+    // The barrier of the read brings the write of another client.
+    const read = replica.read.bind(replica);
+    vi.spyOn(replica, "read").mockImplementationOnce((...request) => {
+      void call(replica, "SET", "a", "1");
+      read(...request);
+    });
+    cache.send(["MULTI"], ["GET", "b"], ["EXEC"]);
+    expect([...(await messages()), ...(await messages())]).toContain('>["invalidate" ["a"]]');
   });
 
   it.each([
