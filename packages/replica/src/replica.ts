@@ -699,7 +699,6 @@ class OpenReplica implements OpenedReplica {
     if (this.#closing !== undefined) return;
     const instance = await openInstance(this.#instanceOptions(distrust));
     instance.machine.observeScripts((words, run) => {
-      if (run.author !== this.number && run.author !== -1) return;
       for (const listener of this.#scriptListeners) listener(words, run);
     });
     if (this.#closing !== undefined) return await this.#discard(instance);

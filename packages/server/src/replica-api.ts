@@ -193,7 +193,10 @@ export interface ReplicaApi {
   onBlock?(listener: (commands: readonly Words[]) => void): () => void;
   /** Called with the messages of PUBLISH of each applied commit. Returns a function that removes the listener. */
   onMessages(listener: (messages: readonly Message[]) => void): () => void;
-  /** Called with each command of the scripts that this replica takes. Returns a function that removes the listener. */
+  /**
+   * Called with each command of the scripts that this replica runs, whichever member has taken them. The script of an observer's
+   * client has the member that forwarded it as its author. Returns a function that removes the listener.
+   */
   onScriptCall(listener: (words: readonly ByteString[], run: ScriptRun) => void): () => void;
   /** At `soft`, servers refuse commands that grow the state. */
   readonly pressure: SpacePressure;

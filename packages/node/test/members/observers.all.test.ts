@@ -83,6 +83,17 @@ describe("observers", () => {
     await reaches(cluster, all, "word", "later");
   });
 
+  it("report the change of a key that the script of a tracking client has read", async () => {
+    const cluster = await startCluster({ replicas: 1, redis: {} });
+    const cache = await RespClient.connect(cluster.redisPort(await cluster.addObserver()));
+    await cache.run("HELLO", "3");
+    await cache.run("CLIENT", "TRACKING", "ON");
+    await cache.run("EVAL", "return redis.call('GET', KEYS[1])", "1", "k");
+    await cache.run("GET", "last");
+    await call(cluster.replica(0), "MSET", "k", "1", "last", "1");
+    expect(await cache.reply()).toBe('>["invalidate" ["k"]]');
+  });
+
   it("serve Redis and HTTP clients, and stale reads with their age after a restart without any link", async () => {
     const cluster = await startCluster({ redis: {}, http: {} });
     const feeder = await cluster.addObserver();

@@ -1,6 +1,6 @@
 // MONITOR: shows some clients the commands of the others, and those that their scripts run.
 
-import { type ByteString, byteString, copyOf, quote } from "@quorate/machine";
+import { type ByteString, byteString, copyOf, quote, type ScriptRun } from "@quorate/machine";
 import type { RunningReplica, Words } from "@quorate/server";
 import type { Pushes } from "./pushes.ts";
 import type { Route } from "./router.ts";
@@ -11,6 +11,10 @@ import type { ClientView } from "./server-command.ts";
 const SHOWN_BYTES_MAX = 64 * 1024;
 /** Memory of a word besides its bytes. */
 const WORD_BYTES = 32;
+
+/** Whether the script is a read of this replica, or a command of its own block. */
+export const isOwnScript = ({ number }: RunningReplica, { author }: ScriptRun): boolean =>
+  author === number || author === -1;
 
 export class Monitors {
   readonly #replica: RunningReplica;
@@ -29,7 +33,9 @@ export class Monitors {
 
   add(client: ClientView): void {
     this.#clients.add(client);
-    this.#stopListening ??= this.#replica.onScriptCall((words) => this.#show("0 lua", words));
+    this.#stopListening ??= this.#replica.onScriptCall((words, run) => {
+      if (isOwnScript(this.#replica, run)) this.#show("0 lua", words);
+    });
   }
 
   remove(client: ClientView): void {

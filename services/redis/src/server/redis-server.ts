@@ -32,7 +32,7 @@ import { describeClient } from "./describe-client.ts";
 import { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "./limits.ts";
 import { readLimit } from "./memory-limit.ts";
-import { Monitors } from "./monitors.ts";
+import { isOwnScript, Monitors } from "./monitors.ts";
 import { SERVICE } from "./name.ts";
 import { Parameters } from "./parameters.ts";
 import { Pushes } from "./pushes.ts";
@@ -274,7 +274,8 @@ class Clients implements ClientHost {
     this.deadlineMs = deadlineMs;
     this.limits = limits;
     this.#router = createRouter(replica.commands);
-    this.#stopCounting = replica.onScriptCall(([name = ""]) => {
+    this.#stopCounting = replica.onScriptCall(([name = ""], run) => {
+      if (!isOwnScript(replica, run)) return;
       const { routes } = this.router;
       const route = routes.get(name) ?? routes.get(name.toLowerCase());
       if (route !== undefined) route.statistics.calls++;
