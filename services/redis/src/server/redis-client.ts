@@ -148,6 +148,8 @@ export class RedisClient implements ClientView {
   #writtenAt: number;
   /** Received requests wait, and the socket is paused, until `#hasCapacity`. */
   #isPaused = false;
+  /** The client has sent CLIENT CACHING, and only other CLIENT commands since then. */
+  #hasSentCaching = false;
   /** A command such as AUTH is running; later requests are not even parsed before it is answered. */
   #isBlocked = false;
   /** No more requests run. The connection closes when all replies are written. */
@@ -357,6 +359,8 @@ export class RedisClient implements ClientView {
       });
     }
     this.#host.statistics.commandsProcessed++;
+    const followsCaching = this.#hasSentCaching;
+    if (route?.name !== "client") this.#hasSentCaching = false;
     if (route === undefined) {
       if (isHttp(words[0]!)) {
         this.#disconnect("http");
@@ -375,15 +379,15 @@ export class RedisClient implements ClientView {
     if (this.#isSubscribed) this.connection.local(() => subscribedError(route), answer, { inTransaction: "run" });
     else if (command?.name === "PUBLISH" || command?.name === "SPUBLISH") this.#publish(words, answer, command);
     else if (command !== undefined && this.#host.tracking.of(this) !== undefined)
-      this.#runTracked(words, answer, command);
+      this.#runTracked(words, answer, command, followsCaching);
     else this.connection.run(words, answer, undefined, command);
   }
 
   /** An earlier CLIENT CACHING or MULTI may still wait in the pipeline. So tracking decides only when the command starts. */
-  #runTracked(words: Words, answer: Answer, command: TableEntry): void {
+  #runTracked(words: Words, answer: Answer, command: TableEntry, followsCaching: boolean): void {
     let tracked: Answered | undefined;
     const onStart = (): void => {
-      tracked = this.#host.tracking.begin(this, command, words);
+      tracked = this.#host.tracking.begin(this, command, words, followsCaching);
     };
     const answerAndTrack: Answer = (reply, ending, index) => {
       answer(reply, ending, index);
@@ -454,6 +458,7 @@ export class RedisClient implements ClientView {
     if (command.name === "RESET") this.#replyMode.reset();
     if (command.name === "CLIENT") {
       this.lastCommand = copyOf(`client|${args[0]?.slice(0, 32).toLowerCase() ?? ""}`);
+      if (this.lastCommand === "client|caching") this.#hasSentCaching = true;
       const mode = args.length === 2 && args[0]!.toLowerCase() === "reply" ? args[1]!.toLowerCase() : undefined;
       if (mode !== undefined && this.#replyMode.set(mode)) {
         if (mode === "on") connection.local(() => OK, this.#reply, { inTransaction: "run" });

@@ -177,10 +177,12 @@ export class Tracking {
   }
 
   /** Notes what a command reads. Call it when the command starts, and the result after the client has the reply. */
-  begin(client: ClientView, command: TableEntry, words: Words): Answered | undefined {
+  begin(client: ClientView, command: TableEntry, words: Words, followsCaching: boolean): Answered | undefined {
     const state = this.#states.get(client);
     if (state === undefined) return undefined;
     const [{ flags, name }, { isOpen }] = [command, client.transaction];
+    // CLIENT CACHING may have applied to a command that does not pass here, such as PING.
+    if (!isOpen && !followsCaching) state.caching = undefined;
     const [isScript, isEnd] = [SCRIPTS.test(name), ENDS_TRANSACTION.has(name)];
     const texts = isTracked(state) && (isScript || flags.includes("readonly")) ? words.map(byteString) : undefined;
     const keys = texts === undefined || isScript ? [] : trackedKeys(client, state, command, texts);

@@ -80,6 +80,15 @@ describe("CLIENT TRACKING", () => {
     expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
   });
 
+  it.each([[["PING"]], [["PUBLISH", "news", "x"]]])("tracks the read after CACHING NO and %j", async (between) => {
+    const { cache, messages, writer } = await openClients();
+    const caching = ["CLIENT", "CACHING", "NO"];
+    cache.send([...TRACKING, "OPTOUT"], caching, ["GET", "b"], caching, between, ["GET", "a"]);
+    await messages();
+    await writer.run("MSET", "a", "1", "b", "1");
+    expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
+  });
+
   it("tracks the keys that a script reads, and not those that it only declares or that another script reads", async () => {
     const { cache, messages, writer } = await openClients({ solo: { grouped: true } });
     const script = (key: string): string[] => ["EVAL", "return redis.call('GET', ARGV[1])", "1", "declared", key];
