@@ -172,7 +172,7 @@ export { DOCUMENT, type KeyEntry } from "./keys/headers.ts";
 export { EVICTION_POLICIES, recentUses } from "./keys/key-uses.ts";
 export { EXPIRE_AT_MAX, keyBytes } from "./keys/keyspace.ts";
 export { createMachine, type Machine, type MachineOptions, type Stats } from "./machine.ts";
-export { piecesFrom, type Restoration, restoreAsNew, SnapshotError } from "./machine-snapshot.ts";
+export { piecesFrom, type Restoration, restoreAsNew, restoreInSteps, SnapshotError } from "./machine-snapshot.ts";
 export type { CommandContext, HostKeys, HostRecords, UnpaidWork } from "./run/host.ts";
 export type { CommandTable, TableEntry } from "./run/kernel-context.ts";
 export type {

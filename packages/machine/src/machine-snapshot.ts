@@ -155,13 +155,21 @@ function firstFence(last: number, restoredAt: Millis): number {
   return ofClock > last ? ofClock : last + TOKENS_SKIPPED;
 }
 
-/** Makes the content of a snapshot the first state of a new cluster. Its log time and its members begin anew; its genesis has the level. */
-export function restoreAsNew(
+/** Runs all steps of `restoreInSteps` at once. */
+export function restoreAsNew(...args: Parameters<typeof restoreInSteps>): void {
+  for (const _ of restoreInSteps(...args));
+}
+
+/**
+ * Makes the content of a snapshot the first state of a new cluster, and yields after each piece. Its log time and its members begin
+ * anew; its genesis has the level.
+ */
+export function* restoreInSteps(
   store: Store,
   digester: Digester,
   from: Iterable<Uint8Array>,
   restoredAt: Millis = 0,
-): void {
+): Generator<undefined, void> {
   const replacement = store.replace();
   const reader = new EntryReader();
   try {
@@ -175,6 +183,7 @@ export function restoreAsNew(
       });
       for (const [key, value] of kept) content.add(content.hash(key, value));
       replacement.add(kept);
+      yield;
     }
     reader.end();
     replacement.add([

@@ -16,7 +16,7 @@ import {
   type Digester,
   fastDigester,
   type Machine,
-  restoreAsNew,
+  restoreInSteps,
 } from "@quorate/machine";
 import type { Logger } from "@quorate/server";
 import { backupPieces, checkBackup } from "../../backup/backup-file.ts";
@@ -143,7 +143,7 @@ export function digestersOf({ fault }: Genesis): { readonly digester: Digester; 
     : { digester: cryptographic, otherDigester: fastDigester };
 }
 
-/** The cluster began with the content of a backup, and this replica has no state yet. */
+/** The cluster began with the content of a backup, and this replica has no state yet. Health checks are answered meanwhile. */
 async function fillState(store: LmdbStore, digester: Digester, options: StateOptions): Promise<void> {
   const { encryptionKeys, genesis, initialState: path } = options;
   const todo = "copy the file that quorate restore wrote beside genesis.json";
@@ -158,7 +158,8 @@ async function fillState(store: LmdbStore, digester: Digester, options: StateOpt
   });
   if (hash !== genesis.initialState)
     throw new StorageError("configuration", `${path} is not the backup that this cluster starts with: ${todo}`);
-  restoreAsNew(store, digester, backupPieces(path, encryptionKeys, { ...trust, hash }), genesis.restoredAt);
+  const pieces = backupPieces(path, encryptionKeys, { ...trust, hash });
+  for (const _ of restoreInSteps(store, digester, pieces, genesis.restoredAt)) await setImmediate();
   store.keepRestored();
 }
 
