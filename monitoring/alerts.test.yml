@@ -10,6 +10,7 @@ tests:
       - { series: 'quorate_server_ready{job="quorate", instance="a"}', values: "1x9 0x10" }
       - { series: 'quorate_reachable_weight{job="quorate", instance="a"}', values: "3 3 2x18" }
       - { series: 'quorate_quorum_size{job="quorate", instance="a"}', values: "2x20" }
+      - { series: 'quorate_largest_reachable_weight{job="quorate", instance="a"}', values: "1x20" }
     alert_rule_test:
       - eval_time: 1m
         alertname: QuorateReplicaDown
@@ -146,6 +147,18 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="QuorateDivergence"}', value: 2 }
+  - name: one of three members with unequal stakes is down
+    interval: 1m
+    input_series:
+      - { series: 'quorate_reachable_weight{job="quorate", instance="a"}', values: "12 12 12 9x3" }
+      - { series: 'quorate_largest_reachable_weight{job="quorate", instance="a"}', values: "5x6" }
+      - { series: 'quorate_quorum_size{job="quorate", instance="a"}', values: "7x6" }
+    promql_expr_test:
+      - { eval_time: 2m, expr: *firing, exp_samples: [] }
+      - eval_time: 5m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="QuorateNoFurtherFailureTolerated"}', value: 1 }
   - name: a key is used twice
     interval: 1m
     input_series:

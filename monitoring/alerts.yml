@@ -36,7 +36,9 @@ groups:
           description: Run `quorate explain` on it.
           repair: docs/repair.md#find-out-what-is-wrong
       - alert: QuorateNoFurtherFailureTolerated
-        expr: max by (job) (quorate_reachable_weight - quorate_quorum_size) == 0
+        expr: >-
+          max by (job) (quorate_reachable_weight - quorate_quorum_size) >= 0
+          unless on (job) quorate_reachable_weight - quorate_largest_reachable_weight >= quorate_quorum_size
         for: 1m
         labels: { severity: critical }
         annotations:

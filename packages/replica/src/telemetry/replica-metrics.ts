@@ -265,6 +265,9 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   gauge("reachable_weight", "Stake that this replica can reach, including its own.", (set) =>
     set(status().quorum.reachable),
   );
+  gauge("largest_reachable_weight", "Largest stake of one member that this replica can reach, or its own.", (set) =>
+    set(Math.max(0, ...status().members.map(({ self, stake, up }) => (self || up ? stake : 0)))),
+  );
 
   gauge("round", "Highest accepted round.", (set) => set(status().round));
   gauge("own_round", "Round of the newest own block.", (set) => set(status().ownRound));
