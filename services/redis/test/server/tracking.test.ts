@@ -1,6 +1,24 @@
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { call } from "@quorate/server";
 import type { RespClient } from "@quorate/test-kit";
-import { describe, expect, it } from "vitest";
+import { createTestAccess } from "@quorate/test-kit/access";
+import { describe, expect, it, vi } from "vitest";
 import { openTestServer, type TestServerOptions } from "./open-server.ts";
+
+const MIB = 1024 * 1024;
+const TRACKING = ["CLIENT", "TRACKING", "ON"];
+
+setFlagsFromString("--expose-gc");
+const collectGarbage = runInNewContext("gc") as () => void;
+
+/** Long strings can lie outside of the heap. The second collection frees them. */
+function usedBytes(): number {
+  collectGarbage();
+  collectGarbage();
+  const { external, heapUsed } = process.memoryUsage();
+  return external + heapUsed;
+}
 
 async function openClients(options?: TestServerOptions) {
   const { connect, replica } = await openTestServer(options);
@@ -62,6 +80,15 @@ describe("CLIENT TRACKING", () => {
     expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
   });
 
+  it.each([[["PING"]], [["PUBLISH", "news", "x"]]])("tracks the read after CACHING NO and %j", async (between) => {
+    const { cache, messages, writer } = await openClients();
+    const caching = ["CLIENT", "CACHING", "NO"];
+    cache.send([...TRACKING, "OPTOUT"], caching, ["GET", "b"], caching, between, ["GET", "a"]);
+    await messages();
+    await writer.run("MSET", "a", "1", "b", "1");
+    expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
+  });
+
   it("tracks the keys that a script reads, and not those that it only declares or that another script reads", async () => {
     const { cache, messages, writer } = await openClients({ solo: { grouped: true } });
     const script = (key: string): string[] => ["EVAL", "return redis.call('GET', ARGV[1])", "1", "declared", key];
@@ -112,6 +139,36 @@ describe("CLIENT TRACKING", () => {
     await cache.run("SET", "own", "x".repeat(900));
     expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
     expect(await cache.run("EXISTS", "a")).toBe(":0");
+  });
+
+  it("reports a change with NOLOOP when a transaction that only reads is answered with its commit", async () => {
+    const { cache, messages, replica } = await openClients({ solo: { grouped: true } });
+    await cache.run("CLIENT", "TRACKING", "ON", "NOLOOP");
+    await cache.run("GET", "a");
+    // The barrier of the read brings the write of another client.
+    const read = replica.read.bind(replica);
+    vi.spyOn(replica, "read").mockImplementationOnce((...request) => {
+      void call(replica, "SET", "a", "1");
+      read(...request);
+    });
+    cache.send(["MULTI"], ["GET", "b"], ["EXEC"]);
+    expect([...(await messages()), ...(await messages())]).toContain('>["invalidate" ["a"]]');
+  });
+
+  it.each([
+    ["transactions that were never finished", (key: string) => [["MULTI"], ["GET", key], ["RESET"], TRACKING]],
+    ["scripts that a transaction has refused", (key: string) => [["MULTI"], ["EVAL", "return 1", "0", key]]],
+  ])("keeps no memory for %s", async (_, commandsOf) => {
+    const { cache, writer } = await openClients({ makeAccess: createTestAccess });
+    await writer.run("ACL", "SETUSER", "default", "-eval");
+    await cache.run(...TRACKING);
+    const before = usedBytes();
+    for (let at = 0; at < 64; at++) {
+      const commands = commandsOf(String(at).padEnd(MIB, "k"));
+      cache.send(...commands);
+      await cache.replies(commands.length);
+    }
+    expect(usedBytes() - before).toBeLessThan(24 * MIB);
   });
 
   it("discards all caches when the replica loses its quorum", async () => {
