@@ -139,7 +139,7 @@ tests:
   - name: one replica stops with another state, and one cannot decide
     interval: 1m
     input_series:
-      - { series: 'quorate_divergence_total{job="quorate", instance="a"}', values: "0 0 1" }
+      - { series: 'quorate_peer_diverged{job="quorate", instance="a", peer="c"}', values: "0 0 1 1" }
       - { series: 'quorate_mode{job="quorate", instance="b", mode="suspicious"}', values: "0 0 1 1" }
     promql_expr_test:
       - { eval_time: 1m, expr: *firing, exp_samples: [] }

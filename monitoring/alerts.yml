@@ -114,11 +114,11 @@ groups:
           description: Two processes use its key or copies of its data, or its key was stolen.
           repair: docs/repair.md#a-members-key-is-stolen
       - alert: QuorateDivergence
-        expr: increase(quorate_divergence_total[10m]) > 0 or max without (mode) (quorate_mode{mode="suspicious"}) == 1
+        expr: quorate_peer_diverged == 1 or max without (mode) (quorate_mode{mode="suspicious"}) == 1
         labels: { severity: critical }
         annotations:
-          summary: The state of {{ $labels.instance }} differs from that of another replica
-          description: Keep its log and its data, and report the problem.
+          summary: The state of {{ $labels.instance }} differs from that of {{ or $labels.peer "another replica" }}
+          description: Keep the logs and the data of both, and report the problem.
           repair: docs/repair.md#replicas-have-different-states
       - alert: QuorateStakeAtRisk
         expr: max by (job, kind, member) (quorate_stake_alert) > 0

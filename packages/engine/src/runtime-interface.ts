@@ -71,6 +71,8 @@ export interface MemberStatus {
   readonly ownsSlots: boolean;
   /** The member sent a false signature. This replica drops all frames of the member until it restarts. */
   readonly isIgnored: boolean;
+  /** The last comparison of digests has shown that the member has another log or state. */
+  readonly hasOtherState: boolean;
   /** Byzantine mode: how often the member proposed another block than the one that this replica had signed in the round. */
   readonly equivocations: number;
   /** The member lost its disk, and makes no blocks until its recovery ends. */

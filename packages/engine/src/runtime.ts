@@ -374,6 +374,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         round: dag.headRound(member),
         ownsSlots: committer.slots.owns(member),
         isIgnored: this.#certifier?.isIgnored[member] === true,
+        hasOtherState: this.#comparison.hasOtherState(member),
         equivocations: this.#signer?.equivocations[member] ?? 0,
         recovers: member === this.#options.self ? this.#recovery.isActive : this.#recovery.isRecovering(member, now),
         clockOffset: member === this.#options.self ? 0 : this.#clock.offset(member, now, loop.wall()),

@@ -517,7 +517,14 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   #statusWithoutRuntime(): RuntimeStatus {
-    const none = { round: 0, ownsSlots: false, isIgnored: false, equivocations: 0, recovers: false };
+    const none = {
+      round: 0,
+      ownsSlots: false,
+      isIgnored: false,
+      hasOtherState: false,
+      equivocations: 0,
+      recovers: false,
+    };
     return {
       availability: this.availability,
       isRestoring:

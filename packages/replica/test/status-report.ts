@@ -21,6 +21,7 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
       recovers: false,
       ownsSlots: true,
       isIgnored: false,
+      hasOtherState: false,
       equivocations: 0,
     };
     return { name: "abcdefghi"[index]!, index, number: index, ...plain, ...members[index] };

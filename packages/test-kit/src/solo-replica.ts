@@ -338,6 +338,7 @@ class Solo implements SoloReplica {
         recovers: false,
         ownsSlots: true,
         isIgnored: false,
+        hasOtherState: false,
         equivocations: 0,
       })),
     };

@@ -301,6 +301,7 @@ const member = z.strictObject({
   clockOffsetMs: z.number().nullable(),
   ownsSlots: z.boolean(),
   isIgnored: z.boolean(),
+  hasOtherState: z.boolean(),
   equivocations: whole,
   transfer: transferReport.optional(),
 });

@@ -179,6 +179,8 @@ export interface MemberReport {
   readonly ownsSlots: boolean;
   /** The member sent a false signature. The reporting replica reads nothing of it until it restarts. */
   readonly isIgnored: boolean;
+  /** The last comparison of digests has shown that the member has another log or state. */
+  readonly hasOtherState: boolean;
   /** Blocks of the member that contradict one that the reporting replica had signed. */
   readonly equivocations: number;
 }

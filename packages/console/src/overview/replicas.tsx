@@ -94,6 +94,7 @@ function Row({ isWeighted, member, report }: RowProps) {
 
 function stateOf(member: MemberReport, replica: ReplicaFigures | undefined): readonly [kind: string, state: string] {
   if (member.equivocations > 0) return ["bad", t("equivocates", "双重签发")];
+  if (member.hasOtherState) return ["bad", t("has another state", "状态不一致")];
   if (member.isIgnored) return ["bad", t("sent a false signature", "签名无效")];
   if (!member.self && !member.up)
     return ["bad", t(`unreachable for ${duration(member.silentMs)}`, `失联 ${duration(member.silentMs)}`)];

@@ -125,6 +125,10 @@ export class Comparison {
     return this.divergence !== undefined || this.#contestedAt < Number.POSITIVE_INFINITY;
   }
 
+  hasOtherState(member: AuthorIndex): boolean {
+    return this.#peers[member]!.differsFrom > 0;
+  }
+
   /** Takes a divergence that the start found in the block log. */
   found(bytes: Uint8Array): void {
     this.divergence = decodeDivergence(bytes);

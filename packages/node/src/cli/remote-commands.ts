@@ -56,7 +56,7 @@ Exit codes:
     storage { logBytes, flushedIndex, pressure, encryption { key, remaining } },
     servers: [{ name, address, connections }],
     members: [{ name, index, stake, self, up, recovers, round, silentMs, rttMs, clockOffsetMs,
-      ownsSlots, isIgnored, equivocations }],
+      ownsSlots, isIgnored, hasOtherState, equivocations }],
     observers, feeders: [{ name, number, self, up }], ageMs }
 
 Examples:
@@ -116,12 +116,14 @@ function printStatus(report: StatusReport, url: string): string {
 }
 
 function memberRow(member: MemberReport): readonly string[] {
-  const { clockOffsetMs, equivocations, isIgnored, name, round, rttMs, self, silentMs, stake, up } = member;
+  const { clockOffsetMs, equivocations, hasOtherState, isIgnored, name, round, rttMs, self, silentMs, stake, up } =
+    member;
   const states = [
     self ? "self" : up ? "up" : "down",
     ...(member.recovers ? ["recovers"] : []),
     ...(equivocations > 0 ? ["equivocated"] : []),
     ...(isIgnored ? ["ignored"] : []),
+    ...(hasOtherState ? ["diverged"] : []),
   ];
   return [
     name,

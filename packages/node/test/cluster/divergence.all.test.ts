@@ -55,7 +55,10 @@ it("a diverged replica stops, refuses a plain restart and recover, and has all d
   await write(replicas[0]!, "dice.roll");
   const { failure } = await replicas[2]!.stopped;
   expect(failure?.message).toMatch(/^the log or the state differs from that of a, b at commit \d+\..* --rebuild/);
-  expect((await replicas[2]!.metrics.instruments.scrape()).text).toMatch(/^quorate_divergence_total 1$/m);
+  // No scrape reaches the stopped replica, so the others must report it.
+  const divergedPeers = (): string[] =>
+    replicas[0]!.status().members.flatMap(({ hasOtherState, name }) => (hasOtherState ? name : []));
+  await waitUntil(() => divergedPeers().join() === "c");
   await expect(open(2)).rejects.toMatchObject({ code: "corruption", message: failure!.message });
   const recovered = join(temporaryDirectory("recover"), "recovered");
   expect(await run("recover", "apply", "--config", configOf(2), "--dir", recovered)).toMatchObject({

@@ -513,9 +513,7 @@ export class Consensus {
     this.#guard(() => this.#stallWatch.run());
     this.#options.observer.stalled(this.#stallWatch.waitedMs);
     const divergence = this.#supervisor.availability === "diverged" ? this.#supervisor.status().divergence : undefined;
-    if (divergence?.isFinal !== true) return;
-    this.#options.observer.diverged();
-    this.fail(new DivergenceError(divergence, this.#supervisor.epoch));
+    if (divergence?.isFinal === true) this.fail(new DivergenceError(divergence, this.#supervisor.epoch));
   }
 
   readonly #guard = (run: () => void): void => {

@@ -73,6 +73,7 @@ export function statusOf({ committee, isStopped, silentMs, status }: Standing): 
       clockOffsetMs: member.clockOffset === undefined ? null : Math.round(member.clockOffset),
       ownsSlots: member.ownsSlots,
       isIgnored: member.isIgnored,
+      hasOtherState: member.hasOtherState,
       equivocations: member.equivocations,
     })),
   };

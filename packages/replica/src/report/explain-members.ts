@@ -49,7 +49,8 @@ function explainQuorum({ stall, status, since, linkProblems = {} }: ExplainInput
   }
   if (down.length === 0) return [];
   const spare = atMost(quorum.reachable - quorum.needed);
-  const margin = spare > 0 ? `${print(spare)} more may fail` : "no further member may fail";
+  const mayFail = members.some(({ self, stake, up }) => (self || up) && stake <= quorum.reachable - quorum.needed);
+  const margin = mayFail ? `${print(spare)} more may fail` : "no further member may fail";
   const outlook = (stall?.forMs ?? 0) < UNDECIDED_MS ? `the cluster still commits, but ${margin}` : margin;
   return [
     {

@@ -19,6 +19,7 @@ const anyMember = fc.record({
   clockOffsetMs: fc.option(fc.integer({ min: -3_000, max: 3_000 })),
   ownsSlots: fc.boolean(),
   isIgnored: fc.boolean(),
+  hasOtherState: fc.boolean(),
   equivocations: fc.nat(2),
 });
 

@@ -42,6 +42,7 @@ const NO_MEMBER: ConsensusStatus["members"][number] = {
   clockOffsetMs: null,
   ownsSlots: true,
   isIgnored: false,
+  hasOtherState: false,
   equivocations: 0,
 };
 

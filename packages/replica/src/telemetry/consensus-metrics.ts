@@ -61,10 +61,6 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
     "postponed_commands_total",
     "Times that the replica submitted a command again, because it or an earlier one did not fit into the commit budget.",
   );
-  const divergence = counter(
-    "divergence_total",
-    "Times that the replica stopped, because other members have another log or state.",
-  );
   const rebuilds = counter("state_rebuilds_total", "Times that the replica has discarded a state that it cannot use.");
   let stalledMs = 0;
   gauge(
@@ -96,7 +92,6 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
     stalled(forMs) {
       stalledMs = forMs;
     },
-    diverged: () => divergence.inc(),
     discardedState: () => rebuilds.inc(),
   };
 }

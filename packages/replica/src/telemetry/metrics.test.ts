@@ -74,7 +74,6 @@ async function scrapeWithEvents(): Promise<string> {
     made.observer.answered(kind, 4);
     made.observer.read(kind, 1);
   }
-  made.observer.diverged();
   countRefusals(made.instruments, "http")("host");
   return scrape(made);
 }

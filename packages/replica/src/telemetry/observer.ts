@@ -19,8 +19,6 @@ export interface ReplicaObserver {
   postponed(): void;
   /** Called every second with the time for which commands have waited without any commit. */
   stalled(forMs: number): void;
-  /** The log or the state differs from that of other members. */
-  diverged(): void;
   /** The state cannot be used, so the replica builds a new one. */
   discardedState(): void;
 }
@@ -36,6 +34,5 @@ export const NO_OBSERVER: ReplicaObserver = {
   costRaised() {},
   postponed() {},
   stalled() {},
-  diverged() {},
   discardedState() {},
 };

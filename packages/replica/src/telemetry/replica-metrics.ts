@@ -327,6 +327,9 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   peerGauge("peer_owns_slots", "0 if commits do not wait for the member, because it was late.", ({ ownsSlots }) =>
     Number(ownsSlots),
   );
+  peerGauge("peer_diverged", "1 if the member has another log or state than this replica.", ({ hasOtherState }) =>
+    Number(hasOtherState),
+  );
   peerGauge("peer_ignored", "1 if the member sent a false signature.", ({ isIgnored }) => Number(isIgnored));
   counterOf(
     "peer_equivocations_total",
