@@ -463,7 +463,7 @@ export class Machine {
     const { budget, log, meta, derivedIndexes } = this.#parts;
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
     const [{ garbageNext }, indexStepsBefore] = [meta, derivedIndexes.steps];
-    const bytesBefore = meta.dataBytesMax > 0 ? dataBytes(meta) : 0;
+    const bytesBefore = meta.dataBytesMax > 0 ? dataBytes(meta) : Number.POSITIVE_INFINITY;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
     const backgroundCount = Math.min(commandCount, BACKGROUND_COMMANDS_MAX);
     const pace = new Pace(meta, commandCount > 0);

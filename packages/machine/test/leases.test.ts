@@ -287,11 +287,12 @@ describe("the names of owners", () => {
       Array.from({ length: locks }, (_, lock) => driver.query(["LOCK.HOLDER", `l${lock}`])).filter(
         (reply) => "kind" in reply && reply.kind === "array",
       ).length;
-    driver.time += 100;
+    // Without recent writes, a commit gets its full limits.
+    driver.time += 1000;
     driver.commit([]);
     expect(passed()).toBeGreaterThan(0);
     expect(passed() * owners * keyBytesMax).toBeLessThan(writtenBytesPerCommit);
-    for (let commit = 0; commit < 2; commit++) driver.commit([]);
+    driver.passDeadlines(10);
     expect(passed()).toBe(locks);
   });
 });

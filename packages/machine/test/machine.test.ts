@@ -368,13 +368,13 @@ describe("log time", () => {
 
   it("processes many expiries over several commits, while all expired keys are invisible", () => {
     const driver = new Driver({ time: 1000, config: { deadlinesPerCommit: 10 } });
-    driver.commit(Array.from({ length: 55 }, (_, n) => ["SET", `k${n}`, "v", "PX", "100"]));
+    driver.commit(Array.from({ length: 55 }, (_, n) => ["SET", `k${n}`, "v", "PX", "1000"]));
     driver.run("SET", "late", "v", "PX", "5000");
-    driver.time = 1100;
+    driver.time = 2000;
     for (let commits = 0; commits < 5; commits++) {
       driver.commit([]);
-      expect(driver.nextDeadline).toBe(1101);
-      for (let n = 0; n < 55; n++) expect(driver.query(["EXISTS", `k${n}`], 1100)).toEqual(integer(0));
+      for (let n = 0; n < 55; n++) expect(driver.query(["EXISTS", `k${n}`], driver.time)).toEqual(integer(0));
+      expect(driver.nextDeadline).toBe((driver.time += 4));
     }
     driver.commit([]);
     expect(driver.nextDeadline).toBe(6000);

@@ -114,7 +114,7 @@ it("a large deletion delays only the watches and the progress that it concerns, 
   watcher.run();
   expect([driver.names, inside, outside.length, watcher.progress]).toEqual([["z"], [], 1, []]);
   expect(driver.cli("ETCD.DELETED 6")).toBe("(nil)");
-  driver.passDeadlines(100);
+  driver.passDeadlines(2000);
   watcher.run();
   const names = inside.map(({ after }) => after.key);
   expect([names.length, names, watcher.progress]).toEqual([400, names.toSorted(), [7]]);
@@ -181,7 +181,7 @@ it("a ninth large deletion is refused without an effect, and a lease ends when t
   driver.passDeadlines(1999);
   const replies = driver.commit(prefixes.map((prefix) => ["ETCD.DELETE", prefix, "END", `${prefix}z`, "LAZY"]));
   expect([replies.at(-1), driver.names.length]).toMatchObject([{ text: expect.stringMatching(/^OVERLOADED /) }, 300]);
-  driver.passDeadlines(1000);
+  driver.passDeadlines(5000);
   expect([driver.status("keys"), driver.cli("WORK.LIST")]).toEqual([0, "(empty array)"]);
 });
 
@@ -191,7 +191,7 @@ it("the audit log names the user of a large deletion for each key, even if anoth
   driver.must("root", `USER.SET ann HASH ${HASH} +@all`, "AUDIT.RULE ADD k0039[89]");
   driver.must("ann", "ETCD.DELETE k END l LAZY");
   driver.must("root", "ETCD.PUT k00399 new");
-  driver.passDeadlines(100);
+  driver.passDeadlines(2000);
   const entries = driver.as("root", "AUDIT.READ keys 0").replaceAll("\\", "");
   const found = [...entries.matchAll(/"user":"(\w*)".*"command":"etcd.(\w+)","args":\["(\w+)"/g)];
   expect(found.map((match) => match.slice(1).join(" ")).sort()).toEqual([
@@ -209,7 +209,7 @@ it("a tenant far above its quota of bytes completes a large deletion, which leav
   driver.commit(putsOf("k", 400));
   driver.must("root", "TENANT.SET shop BYTES 1000");
   driver.must("ann", "ETCD.DELETE k END l LAZY");
-  driver.passDeadlines(100);
+  driver.passDeadlines(2000);
   expect([driver.as("ann", "ETCD.DELETED 6"), driver.names.length]).toEqual(["(integer) 400", 300]);
 });
 
@@ -218,7 +218,7 @@ it("only the user of a large deletion learns its number of keys", () => {
   driver.must("", `USER.SET root HASH ${HASH} +@all`);
   driver.must("root", ...["ann", "eve"].map((name) => `USER.SET ${name} HASH ${HASH} +@all`));
   driver.must("ann", "ETCD.DELETE k END l LAZY");
-  driver.passDeadlines(100);
+  driver.passDeadlines(2000);
   expect(driver.as("ann", "ETCD.DELETED 6")).toBe("(integer) 400");
   expect(driver.as("eve", "ETCD.DELETED 6")).toContain("is not known");
 });

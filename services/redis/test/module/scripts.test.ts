@@ -51,7 +51,7 @@ describe("a script", () => {
       "1) (integer) 1\n2) (integer) 0\n3) (integer) 1",
     );
     driver.run("SCRIPT", "FLUSH");
-    for (let commits = 0; commits < 20; commits++) driver.commit([]);
+    driver.passDeadlines(1000);
     expect(driver.recordsOf("scripts")).toEqual([]);
   });
 
