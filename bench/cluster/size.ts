@@ -32,7 +32,7 @@ interface Size {
   readonly valueBytes: number;
 }
 
-/** What a second run needs. */
+/** The state that a second run needs to continue. */
 interface Progress extends Size {
   readonly ports: Readonly<Record<string, Ports>>;
   members: readonly string[];
@@ -89,7 +89,7 @@ class Run {
   readonly #cluster: SizedCluster;
   readonly #progress: Progress;
   readonly #file: string;
-  /** In the present stage. */
+  /** The longest write of the other client in the present stage. */
   #longestWriteMs: number | undefined;
 
   constructor(cluster: SizedCluster, progress: Progress, file: string) {

@@ -15,7 +15,7 @@ import type { User } from "./user.ts";
 
 export interface Denial {
   readonly reason: "command" | "key" | "all-keys" | "channel";
-  /** The key or the channel; otherwise the name of the command. */
+  /** The denied key or channel. If the command itself is denied, this is its name. */
   readonly object: ByteString;
 }
 
@@ -45,7 +45,7 @@ const NO_WORDS: Arguments = [];
 
 export class Permissions {
   readonly user: User;
-  /** Whether the words of a command can decide, besides its name. */
+  /** Whether the arguments of a command can change the result, so that a check of its name is not enough. */
   readonly dependsOnArguments: boolean;
   readonly #selectors: readonly CompiledSelector[];
 
@@ -55,7 +55,7 @@ export class Permissions {
     this.dependsOnArguments = this.#selectors.some((selector) => selector.dependsOnArguments);
   }
 
-  /** Without `words`, only the command counts. Of several denials, the one that came furthest is returned. */
+  /** Returns why the user may not run a command. Without `words`, it checks only the name. If all selectors deny, it returns the denial of the one that permitted most. */
   denialOf(command: KnownCommand, words: Arguments = NO_WORDS, steps: Steps = new UnpaidSteps()): Denial | undefined {
     const { enabled, tenant } = this.user;
     let furthest: Progress | undefined;
@@ -103,7 +103,7 @@ function nameOf(command: KnownCommand, words: Arguments): string {
   return command.rules?.alias ?? (subcommand === "" ? name : `${name}|${subcommand}`);
 }
 
-/** What rules can call the command, besides `@all` and its name with a first argument. Its own name comes first. */
+/** The names by which a rule can refer to a command, with its own name first. They exclude `@all`, and its name with a first argument. */
 function coveringNames(command: KnownCommand, words: Arguments): readonly string[] {
   const categories = ruleCategories(command, subcommandOf(command, words)).map((category) => `@${category}`);
   const alias = command.rules?.alias;
@@ -111,7 +111,7 @@ function coveringNames(command: KnownCommand, words: Arguments): readonly string
   return [command.name.toLowerCase(), ...categories, ...aliases];
 }
 
-/** For the commands without subcommands. All users share it, so a check leaves nothing in a user's memory. */
+/** A cache of the names of commands without subcommands. All users share it, so a check leaves nothing in a user's memory. */
 const knownNames = new WeakMap<KnownCommand, readonly string[]>();
 
 function namesOf(command: KnownCommand, words: Arguments): readonly string[] {
@@ -132,13 +132,13 @@ export function rulesPermit(rules: readonly ByteString[], command: KnownCommand,
 const lastRulePermits = (rules: readonly ByteString[], names: readonly string[]): boolean =>
   rules.findLast((rule) => rule.slice(1) === "@all" || names.includes(rule.slice(1)))?.[0] === "+";
 
-/** `at` is the number of keys or channels that were permitted. */
+/** The denial of one selector. `at` is the number of keys or channels that the selector has permitted before. */
 interface Progress extends Denial {
   readonly at: number;
 }
 
 interface Pattern extends KeyPattern {
-  /** It ends with a star, so it also matches each name that begins with a matching one. */
+  /** Whether the pattern ends with a star. It then also matches each name that begins with a matching name. */
   readonly isOpenEnded: boolean;
 }
 
@@ -200,7 +200,7 @@ class CompiledSelector {
   readonly #withArgument: ReadonlySet<string>;
   /** The position of the last rule with each name. No budget counts a check, so it must not read all rules. */
   readonly #positions: ReadonlyMap<string, number>;
-  /** That of the last rule for `@all`. */
+  /** The position of the last rule for `@all`. */
   readonly #allAt: number;
 
   constructor(selector: Selector) {
@@ -214,7 +214,7 @@ class CompiledSelector {
     this.permitsAdministration = lastRulePermits(commands, ["@admin", "@dangerous", "@slow"]);
   }
 
-  /** Compiled at the first use, because each change of users looks at all of them. */
+  /** The patterns are compiled at their first use, because each change of a user loads all users. */
   get #keys(): Patterns {
     this.#compiledKeys ??= new Patterns(this.#selector.keys.map((rule) => keyPatternOf(rule)!));
     return this.#compiledKeys;
@@ -227,7 +227,7 @@ class CompiledSelector {
     return this.#compiledChannels;
   }
 
-  /** `names` is the result of `namesOf`. */
+  /** Whether the rules permit a command. `names` is the result of `namesOf`. */
   permitsCommand(names: readonly string[], words: Arguments): boolean {
     const { commands } = this.#selector;
     let last = this.#allAt;

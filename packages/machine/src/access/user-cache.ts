@@ -6,10 +6,10 @@ import type { User } from "./user.ts";
 
 /** The limit for `memoryOf` of all users together. */
 export const USERS_BYTES_MAX: number = 4 * 1024 * 1024;
-/** The rest is for outdated entries. Otherwise each change of a user could empty the cache. */
+/** The size of the cache, which has room for outdated entries. Otherwise each change of a user could empty it. */
 const BYTES_MAX = 1.25 * USERS_BYTES_MAX;
 const USER_BYTES = 1024;
-/** A rule is a string, and its compiled form an object. */
+/** The memory of a rule besides its bytes: its string, and the object of its compiled form. */
 const RULE_BYTES = 192;
 
 export function memoryOf(user: User | undefined): number {
@@ -17,7 +17,7 @@ export function memoryOf(user: User | undefined): number {
   return rules.reduce((bytes, rule) => bytes + RULE_BYTES + 2 * rule.length, USER_BYTES);
 }
 
-/** A map that starts again when it is full. */
+/** A map that drops all its entries when it is full. */
 export class UserCache<Value> {
   readonly #values = new ByteMap<Value>();
   #bytes = 0;
@@ -30,7 +30,7 @@ export class UserCache<Value> {
     return this.#values.has(name);
   }
 
-  /** The value keeps `user` in memory. */
+  /** Adds an entry. Its size is that of `user`, because the value keeps the user in memory. */
   set(name: string, value: Value, user: User | undefined): void {
     const bytes = memoryOf(user);
     if (this.#bytes + bytes > BYTES_MAX) this.clear();

@@ -9,9 +9,9 @@ import { isPasswordHash, type User } from "./user.ts";
 
 const RULES_MAX = 512;
 const SELECTORS_MAX = 16;
-/** Of all patterns of a user. One command must be able to read all users. */
+/** The limit for the size of all patterns of a user. One command must be able to read all users. */
 const PATTERNS_BYTES_MAX = 32 * 1024;
-/** Of the rules that are no names or prefixes. To compare a name with them takes about 0.3 µs for each byte. */
+/** The limit for the size of the patterns that are not names or prefixes. A comparison with them takes about 0.3 µs for each byte. */
 const GLOBS_BYTES_MAX = 2 * 1024;
 
 /** Clients that have not signed in act as this user, if it needs no password. */
@@ -19,7 +19,7 @@ export const DEFAULT_USER = "default";
 
 type Rules = Pick<User, "enabled" | "nopass" | "passwords" | "tokens" | "selectors">;
 
-/** A new user, and one after `reset`. */
+/** The settings of a new user, and of a user after `reset`. */
 export const CLOSED: Rules = {
   enabled: false,
   nopass: false,
@@ -70,7 +70,7 @@ function joinSelectors(words: Arguments): readonly ByteString[] {
   return rules;
 }
 
-/** Changes without a parameter. */
+/** The rules that have no parameter. */
 const CHANGES: ReadonlyMap<string, Partial<Rules>> = new Map<string, Partial<Rules>>([
   ["on", { enabled: true }],
   ["off", { enabled: false }],
@@ -111,7 +111,7 @@ function hashIn(rule: ByteString): ByteString {
   return hash;
 }
 
-/** Before the hash of Redis, which has no salt. */
+/** The prefix of a password hash in Redis's format, which has no salt. */
 export const SHA256 = "sha256$";
 
 function selectorIn(rule: ByteString, table: KnownCommands): Selector {
