@@ -18,9 +18,9 @@ const PUTS_PER_COMMAND = 100;
 const FILLERS = 4;
 const LOAD_CONNECTIONS = 16;
 const VALUE = "v".repeat(100);
-/** A cluster has no work left if it makes no commit for this time. A compaction begins after a delay of a second. */
+/** A cluster has no work left if it makes at most one commit in this time. A compaction begins after a delay of a second. */
 const QUIET_MS = 1500;
-const QUIET_COMMITS_MAX = 10;
+const QUIET_COMMITS_MAX = 1;
 
 interface Figures {
   readonly longestMs: number;

@@ -109,9 +109,14 @@ export class EpochCore {
     return this.#outgoing.length === 0 ? NO_BLOCKS : this.#outgoing.splice(0);
   }
 
-  /** Requests a tick as soon as the cluster's time reaches `time`, unless log time has reached it by then. */
-  wantTime(time: Millis): void {
+  /**
+   * Requests a tick as soon as the cluster's time reaches `time`, unless log time has reached it by then. Returns whether the request
+   * is new, and log time is behind it.
+   */
+  wantTime(time: Millis): boolean {
+    const isNew = time !== this.#timeWanted;
     this.#timeWanted = time;
+    return isNew && this.committer.point.time < time;
   }
 
   /** Sets whether a recovering member or a read needs more rounds. */

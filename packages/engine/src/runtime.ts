@@ -820,8 +820,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const rank = Number.isFinite(deadline) ? (self + Math.floor(deadline)) % committee.members.length : 0;
     const isAsked = this.#timeAsked > committer.point.time;
     const timeWanted = isAsked ? this.#timeAsked : deadline + rank * DEADLINE_STAGGER_MS;
-    this.#core.wantTime(timeWanted);
+    const isNew = this.#core.wantTime(timeWanted);
     const isDue = time !== undefined && timeWanted > time;
+    // A long commit can end after its next deadline. No timer covers that deadline, so its work would wait for the next keep-alive.
+    if (isNew && time !== undefined && !isDue) this.#schedule();
     const allowedAt = this.#commandsAllowedAt;
     const at = Math.min(
       this.#keepAliveAt,
