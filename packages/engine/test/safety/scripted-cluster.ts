@@ -41,7 +41,7 @@ export interface Draft {
 /** A state machine that only notes its commits. */
 class Machine {
   readonly commits: Commit[] = [];
-  readonly nextDeadline = Number.POSITIVE_INFINITY;
+  nextDeadline = Number.POSITIVE_INFINITY;
   index = 0;
   /** The commit that ends the epoch. */
   sealedAt = Number.POSITIVE_INFINITY;
