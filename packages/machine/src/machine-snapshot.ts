@@ -179,7 +179,12 @@ export function* restoreInSteps(
         if (OF_OLD_CLUSTER.has(key)) return [];
         if (key !== META_KEY) return [[key, value]];
         const meta = unpackMeta(value);
-        return [[key, packMeta({ ...meta, time: 0, fence: firstFence(meta.fence, restoredAt) })]];
+        return [
+          [
+            key,
+            packMeta({ ...meta, time: 0, writingUntil: 0, gapUntil: 0, fence: firstFence(meta.fence, restoredAt) }),
+          ],
+        ];
       });
       for (const [key, value] of kept) content.add(content.hash(key, value));
       replacement.add(kept);

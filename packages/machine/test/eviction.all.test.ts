@@ -92,13 +92,13 @@ describe("a limit for keys and values", () => {
     expect(keys.kind === "array" && keys.items.length).toBe(1000);
     // Samples find hardly any key that may be removed.
     driver.run("EVICTION.SET", "50000", "volatile-ttl");
-    for (let commit = 0; commit < 5; commit++) driver.run("PING");
+    for (let commit = 0; commit < 5; commit++, driver.passDeadlines(100)) driver.run("PING");
     expect(Number(/\d+/.exec(driver.cli("DBSIZE")))).toBeLessThan(1010);
     expect(driver.cli("SET a 1")).toMatch(/^\(error\) OOM/);
     expect(driver.cli("TXN THEN 3 SET a 1")).toMatch(/OOM/);
     expect(driver.cli('DEL "key 1000"')).toBe("(integer) 1");
     driver.run("EVICTION.SET", "1", "allkeys-random");
-    for (let commit = 0; commit < 5; commit++) driver.run("PING");
+    for (let commit = 0; commit < 5; commit++, driver.passDeadlines(100)) driver.run("PING");
     expect(driver.cli("KEYS *")).toBe('1) "lock"');
     driver.run("EVICTION.SET", "0", "noeviction");
     expect(driver.cli("SET a 1")).toBe("OK");
@@ -130,8 +130,8 @@ describe("a limit for keys and values", () => {
     fill(driver, 10_000, 16_000);
     driver.run("EVICTION.SET", "50000", "allkeys-random");
     let commits = 0;
-    for (; driver.nextDeadline === driver.time + 1 && commits < 100; commits++) {
-      driver.time += 1;
+    for (; driver.nextDeadline !== undefined && commits < 100; commits++) {
+      driver.time = driver.nextDeadline;
       driver.commit([]);
     }
     expect(commits).toBeGreaterThan(3);

@@ -68,7 +68,8 @@ it.each(Object.entries(EVENTS))("pairs of loads leave a consistent state after %
       restart();
       happen(world);
       restart();
-      world.passDeadlines(1000);
+      // In the first second after a command, background work has only a small share.
+      world.passDeadlines(2000);
       expect(world.miscounted(), what).toEqual([]);
       const keys = world.entries().map(([key]) => key);
       if (event === "a removed tenant") expect(keys.filter(isOfTenant), what).toEqual([]);

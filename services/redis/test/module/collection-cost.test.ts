@@ -101,7 +101,7 @@ describe("deleting a collection", () => {
     const { driver, store } = filled(LARGE, head, entry);
     const { reclaimPerCommit, reclaimPerCommand } = DEFAULT_CONFIG;
     const most = reclaimPerCommit + reclaimPerCommand + 4 * ENTRIES_MAX;
-    for (let commits = 0; commits < 200; commits++) {
+    for (let commits = 0; commits < 200; commits++, driver.time += 20) {
       const before = store.written;
       if (commits === 0) driver.run(...command);
       else driver.commit([]);

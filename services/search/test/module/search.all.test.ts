@@ -250,13 +250,13 @@ describe("an index", () => {
     for (const key of "abc")
       driver.commit([
         ["HSET", key, "t", tags],
-        ["PEXPIRE", key, "10"],
+        ["PEXPIRE", key, "1000"],
       ]);
-    driver.time += 10;
+    driver.time += 1000;
     driver.commit([]);
     expect([driver.do("FT.TAGVALS i t"), driver.do("DBSIZE")]).toEqual([[], 0]);
     expect(driver.read(["CHANGES.READ", "7"])).toSatisfy(
-      ([, changes]: number[][][]) => new Set(changes!.map((change) => change[3])).size === 2,
+      ([, changes]: number[][][]) => new Set(changes!.map((change) => change[3])).size === 3,
     );
   });
 });
