@@ -6,7 +6,6 @@ import type { StatusReport } from "@quorate/client/api";
 import { beginScope, endScope, startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
-import { medianOf } from "../compare/compare.ts";
 import { now, pause } from "./load/clock.ts";
 import { RedisClient, type Reply } from "./load/redis.ts";
 
@@ -55,6 +54,7 @@ export async function benchBackground(runs: number, entry?: string, keys: number
   return { tables: { "": rows }, notes: [runs === 1 ? "one run" : `medians of ${runs} runs`] };
 }
 
+const medianOf = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1]!;
 const counted = (count: number): string => count.toLocaleString("en");
 const numbers = (from: number, count: number): number[] => Array.from({ length: count }, (_, at) => from + at);
 const script = (body: string, from: number, count: number): string[] => [
